@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/suppression/recent_outcomes.h"
 #include "node/replication/control/pauses.h"
@@ -67,7 +68,7 @@ void DistrustAvoidedHost(const AttemptTask& task, const Clock& clock,
   if (task.recent == nullptr) return;
   for (smtp::RecipientOutcome& one : result->recipients) {
     if (one.outcome != smtp::OutcomeClass::kPermanent ||
-        one.answer.meaning.cause != smtp::ReplyCause::kNoSuchRecipient) {
+        (one.answer.meaning.cause != smtp::ReplyCause::kNoSuchRecipient && !IsUnrecognized(one))) {
       continue;
     }
     const HostStanding standing = StandingOfHost(task, clock, HostAddress(result->remote.endpoint));

@@ -1,5 +1,5 @@
 // node/outbound/delivery/avoided_hosts.h
-// What an attempt does about a host that calls everybody unknown (suppression/mass_failure.h).
+// What an attempt does about a host that refuses everybody (suppression/mass_failure.h).
 // A host is *avoided* while a pause record says so, and *suspected* for the seconds in which this
 // node awaits that verdict. Nothing happens for a task without `recent`.
 // Threads: any.
@@ -21,7 +21,7 @@ std::string HostAddress(const smtp::Endpoint& endpoint);
 void PutAvoidedHostsLast(const AttemptTask& task, const Clock& clock,
                          std::vector<smtp::NextHop>* hops);
 
-// Recipients that such a host calls unknown go on to the next host. If there is none, they stay
+// Recipients that such a host calls unknown, or refuses in unrecognized words, go on to the next host. If there is none, they stay
 // queued. Notes that in `report`, with the time until their retry.
 void DistrustAvoidedHost(const AttemptTask& task, const Clock& clock,
                          smtp::TransactionResult* result, AttemptReport* report);

@@ -80,8 +80,13 @@ std::vector<PausedMail> MailAtBrokenReceiver(const EvidenceScope& scope,
 }
 
 std::string MassFailureReason(const PausedMail& mail, const RefusalEpisode& episode) {
-  std::string receiver = mail.kind == PausedKind::kNextHop ? "next hop" : "domain";
-  if (!mail.avoided_for.empty()) receiver = format("host {}", episode.refusals.back().host_name);
+  const std::string receiver = mail.kind == PausedKind::kNextHop ? "next hop" : "domain";
+  if (!mail.avoided_for.empty()) {
+    return format(
+        "the host {} refused {} recipients in a row; it accepts nobody, so none of them stays "
+        "suppressed",
+        episode.refusals.back().host_name, episode.refusals.size());
+  }
   return format("the {} called {} of {} recipients unknown; {}", receiver, episode.refusals.size(),
                 episode.refusals.size() + episode.delivered,
                 episode.accepts_others ? "it has accepted others so far, so check the list"
@@ -97,11 +102,9 @@ class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
     pass.RunAgainIn(std::min(kMassFailurePassInterval + kPassDelayPerDomain * domains_,
                              kEvidenceSettleTime * 2 / 3));
     EndAvoidance();
-    // Cached reads. A cluster without refusals has no evidence, and needs no reading thread.
-    const auto has = [this](std::string_view table) {
-      return tables_.reader().FindList(table, "").value_or(std::nullopt).has_value();
-    };
-    if (!has(kSuppressionTable) && !has(kDoubtTable)) return;
+    // A cluster without evidence needs no reading thread.
+    const auto stop = [](const TableList&) { return absl::CancelledError(); };
+    if (tables_.reader().ForEachList(kEvidenceTable, stop).ok()) return;
     tables_.Read(pass.Until([self = shared_from_this()](const absl::Status& status) {
       if (status.ok()) self->Pass();
     }));

@@ -175,11 +175,10 @@ constexpr NamedRule kOutcomeRules[] = {
        return true;
      }},
     {OutcomeRule::kAvoidedHost, "avoided_host",
-     "a host that calls everybody unknown refuses a recipient, and no other host accepts it",
+     "a host that accepts nobody refuses a recipient, and no other host accepts it",
      "retried until it expires",
      [](const Ruling& on) {
-       return on.facts.report.distrusts_host && !on.is_permanent() &&
-              on.failure.answer.meaning.cause == smtp::ReplyCause::kNoSuchRecipient;
+       return on.facts.report.distrusts_host && !on.is_permanent() && on.failure.answer.code >= 500;
      }},
     {OutcomeRule::kOtherHost, "other_host",
      "one host refuses our address or all mail, and another has failed temporarily or was not "

@@ -79,6 +79,7 @@ std::vector<LoggedRefusal> RefusalLog::OnDelivery(const LoggedAttempt& delivery)
     } else if (is_there && one.queue_id == delivery.queue_id &&
                one.cause != smtp::ReplyCause::kSpf) {  // Other senders may authorize the address.
       one.blames = Blames::kAddress;
+      one.is_weak = false;
       one.mailbox.clear();
       confirmed.push_back(one);
     }

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "node/config/pool_settings.h"
+#include "node/outbound/delivery/connect_probe.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/limits/route_selector.h"
@@ -37,13 +38,6 @@ bool IsAboutAddress(const smtp::RecipientOutcome& one) {
 }
 
 bool IsForRefusals(const Pause& pause) { return !pause.mail.is_fault && !pause.is_path_fault(); }
-
-bool IsUnrecognized(const smtp::RecipientOutcome& one) {
-  const smtp::ReplyMeaning& meaning = one.answer.meaning;
-  return one.outcome == OutcomeClass::kPermanent && one.answer.from_remote && !meaning.certain &&
-         !meaning.rule && (one.phase == smtp::Phase::kMail || one.phase == smtp::Phase::kRcpt) &&
-         (meaning.cause == ReplyCause::kUnknown || meaning.cause == ReplyCause::kPolicy);
-}
 
 std::string EvidenceText(const smtp::Answer& answer) {
   const smtp::ReplyExplanation* const known = answer.meaning.explanation;
@@ -145,7 +139,8 @@ struct WideRefusals::Case {
 
 int WideRefusals::Case::AddressesToTry(const smtp::RecipientOutcome& one) const {
   const ReplyCause cause = one.answer.meaning.cause;
-  if (!IsWide(one)) return 0;
+  // Where probes can reproduce a refusal, they compare the nodes.
+  if (!IsWide(one)) return PathFailureOf(one, task) ? 0 : kNodesPerMessageMax;
   if (cause == ReplyCause::kRelaying) return path.pooled ? kPoolAddressesPerMessageMax : INT_MAX;
   if (hosted) return kNodesPerMessageMax;
   if (one.about != smtp::About::kAddress) return 0;
@@ -159,8 +154,9 @@ LoggedRefusal::Blames WideRefusals::Case::Blame(const smtp::RecipientOutcome& on
                                                 bool is_weak) const {
   using enum LoggedRefusal::Blames;
   const bool is_address = IsAboutAddress(one);
-  // Unrecognized words may be about this node's address.
-  if (!IsWide(one) && path.used == path.own && OpenAddresses(path, pauses, now).size() > 1) {
+  // Unrecognized words may be about this node's address, unless another has had them too.
+  if (!IsWide(one) && history.blocked().empty() && path.used == path.own &&
+      OpenAddresses(path, pauses, now).size() > 1) {
     return kAddress;
   }
   if (is_address && path.pooled && (FixedPause() || path.addresses.size() == 1)) return kAddress;
@@ -289,7 +285,7 @@ std::optional<WideFacts> WideRefusals::ObserveRefusal(const Case& of, size_t pos
   const bool on_probation = of.HasPause([&](const Pause& pause) {
     return pause.test->cause == cause && pause.IsOnProbation(of.now);
   });
-  if (!is_wide && !facts.is_paused && !on_probation) return std::nullopt;
+  if (!is_wide && !facts.moves && !facts.is_paused && !on_probation) return std::nullopt;
   facts.is_suspected = on_probation || (!refusal.sender_works &&
                                         of.now < std::max(first, of.LastEnd()) + kDeferralMax);
   facts.ran_out_of_addresses = !was_settled && history.settled();

@@ -156,6 +156,8 @@ void PutRefusal(const command::PendingSuppression& pending, TableBatch& batch) {
       EvidenceKey('r', EvidenceUser(pending.user(), pending.sender()), pending.address_hash());
   for (const EvidenceScope& scope :
        ScopesOf({domain, pending.next_hop(), pending.host(), pending.has_other_hosts()})) {
+    if (scope.host.empty() && pending.cause() == command::PendingSuppression::REFUSED_BY_HOST)
+      continue;
     const std::string list = scope.ListName();
     if (list.empty() || list.size() > kTableListNameBytesMax) continue;
     batch.Put(kEvidenceTable, list, key, row.SerializeAsString());

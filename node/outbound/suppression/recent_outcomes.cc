@@ -49,7 +49,7 @@ bool RecentOutcomes::Pair::BeginWait(bool is_domain, absl::Duration now) {
 
 void RecentOutcomes::Add(const Receiver& receiver, const std::string& user, const Attempt& attempt,
                          absl::Duration now) {
-  if (attempt.delivered + attempt.unknown == 0) return;
+  if (attempt.delivered + attempt.unknown + attempt.refused_by_host == 0) return;
   const std::vector<EvidenceScope> scopes = ScopesOf(receiver);
   bool suspects_host = false;
   MutexLock lock(mutex_);
@@ -59,8 +59,11 @@ void RecentOutcomes::Add(const Receiver& receiver, const std::string& user, cons
                                : 0);
   const bool awaits_host = run >= kMassFailureRecipientsMin / 4 && run < kMassFailureRecipientsMin;
   for (const EvidenceScope& scope : scopes) {
+    Attempt counted = attempt;
+    if (!scope.host.empty()) counted.unknown += attempt.refused_by_host;
+    if (counted.delivered + counted.unknown == 0) continue;
     Pair& pair = Use(FlowOf(scope, user));
-    pair.Count(attempt, now);
+    pair.Count(counted, now);
     if (!scope.next_hop.empty()) continue;
     if (attempt.delivered > 0) {
       pair.refused_domain.clear();

@@ -31,6 +31,7 @@ class RecentOutcomes {
     size_t delivered = 0;  // Recipients.
     size_t unknown = 0;
     int64_t ended_us = 0;
+    size_t refused_by_host = 0;  // They count like `unknown`, but only for the host.
   };
 
   // Only a domain's outcomes are kept for each user.

@@ -312,6 +312,9 @@ absl::Status SuppressionPlan::AddPending(const command::PendingSuppression& pend
         if (!is_confirmed) return absl::OkStatus();
       }
       break;
+    case command::PendingSuppression::REFUSED_BY_HOST:
+      PutRefusal(pending, refusals_);
+      return absl::OkStatus();
     case command::PendingSuppression::COMPLAINT:
       row.reason = SuppressionReason::kComplaint;
       if (level_ >= LevelOf(Feature::kOptOuts)) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "node/config/stream_settings.h"
+#include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/reputation/mail_path.h"
@@ -49,6 +50,25 @@ Receiver ReceiverOfTask(const AttemptTask& task, const NextHops& next_hops) {
   return {task.destination, site ? site->Name() : ""};
 }
 
+// Whether a bounce that suppresses nobody is evidence against one host of several. Anybody can
+// cause refusals of incoming mail and of DSNs.
+bool CountsAgainstHost(const AttemptTask& task, const smtp::RecipientOutcome& said) {
+  return task.vouched == MailTrust::kUs && !task.mailer.sender.empty() &&
+         (IsUnrecognized(said) || said.answer.meaning.cause == smtp::ReplyCause::kNoSuchRecipient);
+}
+
+command::PendingSuppression RefusalByHost(const AttemptTask& task, size_t position, int64_t at_us) {
+  command::PendingSuppression pending;
+  pending.set_cause(command::PendingSuppression::REFUSED_BY_HOST);
+  pending.set_queue_id(task.queue_id);
+  pending.set_address_hash(AddressHash(task.recipients[position].recipient.mailbox));
+  pending.set_user(task.mailer.user);
+  pending.set_destination(task.destination);
+  pending.set_sender(task.mailer.sender);
+  pending.set_stamped_us(at_us);
+  return pending;
+}
+
 // Also names the receiver in the pending rows of unknown recipients.
 void NoteRecentOutcomes(const AttemptTask& task, const AttemptReport& report, Receiver receiver,
                         absl::Duration now, RecentOutcomes& recent,
@@ -61,9 +81,16 @@ void NoteRecentOutcomes(const AttemptTask& task, const AttemptReport& report, Re
     const std::string host =
         task.recent != nullptr && i < report.hosts.size() ? report.hosts[i].address : "";
     by_host[host].delivered += shows_acceptance && one.result() == command::RESULT_DELIVERED;
-    if (one.suppression().destination().empty()) continue;
+    if (one.result() != command::RESULT_BOUNCED) continue;
     if (task.attempts_before > 0 && recent.WasCleared(host, now)) continue;
-    ++by_host[host].unknown;
+    if (!one.suppression().destination().empty()) {
+      ++by_host[host].unknown;
+    } else if (CountsAgainstHost(task, report.outcomes[i]) && recent.HasOtherHosts(host)) {
+      ++by_host[host].refused_by_host;
+      *one.mutable_suppression() = RefusalByHost(task, i, outcome->ended_us());
+    } else {
+      continue;
+    }
     command::PendingSuppression& pending = *one.mutable_suppression();
     pending.set_next_hop(receiver.next_hop);
     if (host.empty()) continue;

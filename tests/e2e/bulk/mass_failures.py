@@ -4,6 +4,7 @@ It runs in a network namespace, so that MX hosts have port 25 and public address
 """
 import itertools
 import shlex
+import smtplib
 import subprocess
 import sys
 
@@ -185,6 +186,20 @@ def a_denial_of_relaying_by_one_mx_host_leads_to_the_next(world):
         expect_equal(delivered(world, start(world, new_key(world), people_at(["denies.test"], 5))), 5, "delivered")
 
 
+def a_host_is_avoided_for_any_mail_and_words(world):
+    for domain, reply in (("plain.test", UNKNOWN), ("words.test", "550 Zugriff verweigert")):
+        with new_host(reply) as broken, new_host() as working, \
+                smtplib.SMTP("127.0.0.1", world.node.smtp_port, "client.test", SECONDS, ("127.0.0.9", 0)) as client:
+            publish(world, domain, (10, f"a.{domain}", broken), (20, f"b.{domain}", working))
+
+            def send(people):
+                client.sendmail("ann@outside.test", people, "Subject: Hello\r\n\r\n", rcpt_options=["NOTIFY=NEVER"])
+            send(people_at([domain], 20))
+            wait_verdict(world, domain, domain, "avoided_host")
+            send(people_at([domain], 5))
+            wait_until(lambda: len(working.delivered()) == 5, SECONDS, "deliveries to the other host")
+
+
 def main():
     counter = cases.from_arguments(__doc__)
     netns.require()
@@ -192,7 +207,7 @@ def main():
     with bulk_world.World(nodes=3, routes={"*": "mx"}) as world:
         for case in (a_wrong_route_is_paused_until_it_is_corrected, a_shared_mx_host_is_paused_until_a_trial_succeeds,
                      a_host_with_many_names_and_senders_is_recognized, a_bad_list_at_a_working_host_stays_suppressed,
-                     a_denial_of_relaying_by_one_mx_host_leads_to_the_next):
+                     a_denial_of_relaying_by_one_mx_host_leads_to_the_next, a_host_is_avoided_for_any_mail_and_words):
             counter.run(case.__name__.replace("_", " "), case, world)
         counter.run("one of two equal MX hosts is avoided", one_mx_host_of_two_is_avoided, world, "equal.test", 10)
         counter.run("the preferred MX host is avoided", one_mx_host_of_two_is_avoided, world, "ranked.test", 20)
