@@ -18,6 +18,14 @@ bool IsCurrent(const admin::ClusterMember& member) {
   return Replicates(member) && member.entries_behind() <= kEntriesBehindMax;
 }
 
+// A queue that fills the disk stops just above the reserve, because admission needs room for one
+// more message (kUndeclaredBytes).
+bool HasFullDisk(const admin::ClusterNode& node) {
+  constexpr uint64_t kRoomBytesMin = 1 << 20;
+  const bool is_reported = node.disk_free_bytes() > 0 || node.disk_reserve_bytes() > 0;
+  return is_reported && node.disk_free_bytes() < node.disk_reserve_bytes() + kRoomBytesMin;
+}
+
 std::string NodeProblem(const admin::ClusterNode& node) {
   if (!node.diverged_node_ids().empty()) {
     return format("and node {} have different histories", node.diverged_node_ids(0));
@@ -28,7 +36,7 @@ std::string NodeProblem(const admin::ClusterNode& node) {
   if (node.state() == admin::DRAINING) return "is drained";
   if (!node.store_only()) return format("refuses mail: {}", node.not_ready_reason());
   if (node.clock_off()) return "has a wrong clock";
-  return node.disk_free_bytes() < node.disk_reserve_bytes() ? "has a full disk" : "";
+  return HasFullDisk(node) ? "has a full disk" : "";
 }
 
 // The voters that can do each thing, one bit for each.
@@ -89,7 +97,7 @@ Voters VotersOf(const admin::ClusterStatusResponse& cluster, uint64_t without = 
     if (is_silent && (indirect & bit) == 0) continue;
     if (!node.stalled()) voters.voting |= bit;
     if (node.store_damaged()) voters.damaged |= bit;
-    if (node.disk_free_bytes() >= node.disk_reserve_bytes()) voters.with_room |= bit;
+    if (!HasFullDisk(node)) voters.with_room |= bit;
     if (is_silent ? node.not_ready_reason().empty() : node.state() == admin::UP)
       voters.accepting |= bit;
     if (!node.store_only() && node.state() != admin::DRAINING && node.cannot_lead().empty() &&
@@ -161,6 +169,12 @@ std::string_view FaultTolerance::LimitText() const {
 
 FaultTolerance FaultToleranceOf(const admin::ClusterStatusResponse& cluster) {
   FaultTolerance tolerance = ToleranceOf(VotersOf(cluster));
+  // Raft notices the loss of the quorum before the heartbeats are missed.
+  const auto is_led = [](const auto& one) {
+    return one.leader_node_id() != 0 || !one.members().empty();
+  };
+  if (!cluster.groups().empty() && std::ranges::none_of(cluster.groups(), is_led))
+    tolerance.failures = std::min(tolerance.failures, 0);
   // During a change of members, a queue group may have other voters than the control group.
   for (const admin::ClusterGroup& group : cluster.groups()) {
     const int spare = std::max(SpareVoters(group), -1);
@@ -175,6 +189,7 @@ absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse&
                                              NodeCommand command, uint64_t node, bool force) {
   const Voters now = VotersOf(cluster);
   Voters then = command == NodeCommand::kRemove ? VotersOf(cluster, node) : now;
+  if (command == NodeCommand::kRestart) then.voting &= ~then.BitOf(node);
   then.accepting &= ~then.BitOf(node);
   then.delivering &= ~then.BitOf(node);
   const int before = ToleranceOf(now).failures;
@@ -182,10 +197,10 @@ absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse&
   // Mail that is accepted can wait for the end of a drain.
   const bool stops_mail = command == NodeCommand::kDrain ? then.accepting == 0 : after.failures < 0;
   if (!force && before >= 0 && stops_mail) {
-    return MakeStatus(
-        absl::StatusCode::kFailedPrecondition,
-        "without node {} mail would stop, because {}; see `holdfast overview`, or add --force",
-        node, after.LimitText());
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "without node {} mail would stop, because {}; see `holdfast overview`{}",
+                      node, after.LimitText(),
+                      command == NodeCommand::kRestart ? "" : ", or add --force");
   }
   const uint32_t out = now.all() & ~(now.voting & ~now.damaged);
   if (!force && command == NodeCommand::kRemove && out != 0 && (now.BitOf(node) & ~out) != 0) {

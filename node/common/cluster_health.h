@@ -42,7 +42,7 @@ FaultTolerance FaultToleranceOf(const admin::ClusterStatusResponse& cluster);
 // Judges a command by the fault tolerance that it would leave. Returns a warning if that is lower,
 // and otherwise "". Without `force`, kFailedPrecondition if the command would stop mail, or remove
 // a healthy node while another is out.
-enum class NodeCommand : uint8_t { kDrain, kRemove };
+enum class NodeCommand : uint8_t { kDrain, kRemove, kRestart };
 absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse& cluster,
                                              NodeCommand command, uint64_t node, bool force);
 

@@ -168,6 +168,9 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
       HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Status(&cluster));
       std::string problem = ClusterProblem(cluster, cluster.node_id());
       if (problem.empty()) problem = WhyIndispensable(cluster, cluster.node_id());
+      if (problem.empty())
+        problem = Message(
+            JudgeNodeCommand(cluster, NodeCommand::kRestart, cluster.node_id(), false).status());
       if (problem.empty()) return absl::OkStatus();
       if (parts_.clock.SinceBoot() >= until) return absl::FailedPreconditionError(problem);
       std::this_thread::sleep_for(kMaintenancePoll);
