@@ -14,6 +14,7 @@
 #include "node/replication/peers/peer_book.h"
 #include "node/replication/peers/peer_calls.h"
 #include "node/replication/peers/peers.h"
+#include "node/runtime/cluster/cluster_view.h"
 #include "node/runtime/dispatch/dot_notes.h"
 #include "proto/command.pb.h"
 #include "queue/state/command_codec.h"
@@ -448,6 +449,21 @@ std::vector<NodeId> MailNode::nodes() const { return peers_->nodes(); }
 bool MailNode::Knows(NodeId peer) const { return peers_->book().peers().contains(peer); }
 
 bool MailNode::Refuses(NodeId peer) const { return peers_->book().removed().contains(peer); }
+
+admin::ClusterStatusResponse MailNode::ClusterStatus() {
+  node::ClusterFacts facts;
+  facts.self = node_.id();
+  facts.nodes = nodes();
+  facts.address_of = [](NodeId) { return ""; };
+  facts.own = relay_->MakeBeat();
+  facts.heard = peers_->beats().All();
+  facts.groups = relay_->groups().Statuses();
+  facts.messages_in = facts.state_version_in = [](GroupId) { return 0; };
+  facts.now = clock_.SinceBoot();
+  admin::ClusterStatusResponse status;
+  node::FillClusterStatus(facts, &status);
+  return status;
+}
 
 void MailNode::SetFreeBytes(uint64_t bytes) {
   state_.health.disk().BeginLook();

@@ -28,6 +28,7 @@
 #include "node/runtime/dispatch/attempt_notes.h"
 #include "node/runtime/relay/relay.h"
 #include "node/runtime/relay/relay_state.h"
+#include "proto/admin.pb.h"
 #include "proto/command.pb.h"
 #include "smtp/stream/connector.h"
 #include "smtp/stream/tls_context.h"
@@ -111,6 +112,8 @@ class MailNode final : public NodeInside {
   node::TableStore& tables() { return relay_->tables(); }
   std::vector<NodeId> AllMembers() const;
   std::vector<node::SpokenLevels> WhatMembersSpeak() const;
+  // What `holdfast cluster status` would get from this node, without the queue.
+  admin::ClusterStatusResponse ClusterStatus();
   void HandOver(GroupId group, NodeId target);
   // An operator's drain: all groups go to others, until TakePartAgain().
   void Drain() { relay_->cluster().HandOverAll(); }

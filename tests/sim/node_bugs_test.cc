@@ -62,6 +62,7 @@ INSTANTIATE_TEST_SUITE_P(
         NodeBug{NodeMutation::kAppendsOvertake, "AppendsOvertake", 5, 1, PartialKind::kBandwidth},
         NodeBug{NodeMutation::kNoReplicationWindow, "NoReplicationWindow", 5, 1,
                 PartialKind::kBandwidth},
+        NodeBug{NodeMutation::kNone, "ToleranceCountsVotes", 30, 1, PartialKind::kPromiseByVotes},
         NodeBug{NodeMutation::kNoForwarding, "NoForwarding", 20, 1, PartialKind::kLinkCut},
         NodeBug{NodeMutation::kNoRouteProbe, "NoRouteProbe", 5, 1, PartialKind::kNoOutbound},
         NodeBug{NodeMutation::kFollowClockJumps, "FollowClockJumps", 5, 1,

@@ -29,8 +29,10 @@ constexpr absl::Time kBegan = absl::FromUnixSeconds(1'800'000'000);
 // By the last digits of the seed, so that no seed of seeds.txt is affected.
 PartialKind PartialKindOf(const NodeSimOptions& options) {
   if (options.partial) return *options.partial;
+  if (options.seed >= NodeSimOptions::kPartialFromSeed && options.seed % 50 == 49)
+    return PartialKind::kPromise;
   const bool drawn = options.seed >= NodeSimOptions::kPartialFromSeed && options.seed % 10 == 6;
-  return static_cast<PartialKind>(drawn ? 1 + options.seed / 10 % kPartialKinds : 0);
+  return static_cast<PartialKind>(drawn ? 1 + options.seed / 10 % (kPartialKinds - 1) : 0);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "base/text.h"
+#include "node/common/cluster_health.h"
 
 namespace holdfast::raft_test {
 namespace {
@@ -71,6 +72,7 @@ void PartialFailure::Run() {
   if (kind_ == PartialKind::kNoOutbound) BlockOutbound();
   if (kind_ == PartialKind::kClockJump) JumpClock();
   if (kind_ == PartialKind::kReceiverDown) StopReceiver();
+  if (kind_ >= PartialKind::kPromise) TestPromise();
 }
 
 void PartialFailure::LimitBandwidth() {
@@ -192,6 +194,59 @@ void PartialFailure::StopReceiver() {
     if (!AllGroupsAtHome()) Fail("a queue group moves because a receiver is down for all nodes");
   }
   parts_.remotes.Heal();
+}
+
+void PartialFailure::Impair(HostNode& node, bool* is_blocked) {
+  const uint64_t how = rng_.Below(9);
+  const NodeId other(node.id().value() % parts_.nodes.size() + 1);
+  parts_.shared.trace.Note("impairs", {node.id().value(), how});
+  MailNode& mail = MailOf(node);
+  if (how <= 1) {
+    mail.state().health.SetDraining(true);
+    mail.Drain();
+  }
+  if (how == 2) mail.state().health.Report({node::Problem::kNoSecretsKey, "", "no secrets key"});
+  if (how == 3) mail.SetFreeBytes(node::kUndeclaredBytes - 1);
+  if (how == 4) parts_.network.Cut(node.id(), other);
+  if (how == 5 && !std::exchange(*is_blocked, true))
+    parts_.remotes.Block(node.id(), OutboundBlock::kDns);
+}
+
+void PartialFailure::TestPromise() {
+  bool is_blocked = false;
+  for (const auto& node : parts_.nodes) Impair(*node, &is_blocked);
+  MailNode& asked = MailOf(*parts_.nodes[rng_.Below(parts_.nodes.size())]);
+  const auto offer = [this] {
+    for (const auto& node : parts_.nodes) {
+      if (node->running() && MailOf(*node).ready())
+        parts_.clients.Send(*node, 0, [](const auto&) {});
+    }
+    RunFor(absl::Seconds(1));
+  };
+  int claimed_seconds = 0;
+  for (int second = 0; second < 60 && !failed(); ++second) {
+    offer();
+    const admin::ClusterStatusResponse status = asked.ClusterStatus();
+    const int claim = kind_ == PartialKind::kPromise ? node::FaultToleranceOf(status).failures
+                                                     : node::SpareVoters(status.groups(0));
+    claimed_seconds = claim > 0 ? claimed_seconds + 1 : 0;
+  }
+  if (claimed_seconds >= 30 && !failed()) {
+    victim_.Crash();
+    for (int second = 0; second < 30 && !failed(); ++second) offer();
+    const uint64_t acknowledged = parts_.mail.acknowledged();
+    for (int second = 0; second < 5 && !failed(); ++second) offer();
+    const std::string claim =
+        format("node {} has failed, which was said to be tolerated, and", victim_.id().value());
+    if (parts_.mail.acknowledged() == acknowledged) Fail(claim + " no mail is accepted");
+    parts_.clients.Pause(true);
+    Await([this] { return parts_.mail.Open() == 0; }, absl::Minutes(2),
+          claim + " the mail is not delivered");
+  }
+  parts_.remotes.Unblock();
+  for (const auto& node : parts_.nodes) {
+    if (node->running()) node->Crash();  // The next start ends its impairment.
+  }
 }
 
 void PartialFailure::ExpectAccepted(absl::Duration start, const std::function<bool()>& done,

@@ -28,8 +28,11 @@ enum class PartialKind : uint8_t {
   kNoOutbound = 3,    // One node cannot reach the receivers, or DNS.
   kClockJump = 4,     // One node's wall clock jumps by hours or days.
   kReceiverDown = 5,  // No node can reach one receiver.
+  kPromise =
+      6,  // Several nodes are impaired, and one crashes if the cluster claims to tolerate it.
+  kPromiseByVotes = 7,  // The same with a planted fault: the claim counts only votes.
 };
-inline constexpr uint64_t kPartialKinds = 5;
+inline constexpr uint64_t kPartialKinds = 6;
 
 class PartialFailure {
  public:
@@ -59,6 +62,8 @@ class PartialFailure {
   void BlockOutbound();
   void JumpClock();
   void StopReceiver();
+  void TestPromise();
+  void Impair(HostNode& node, bool* is_blocked);
 
   // Offers small mail to every node until `done`. From `start` on, each offer must be accepted
   // within `reply_max`.
