@@ -46,7 +46,12 @@ asio::awaitable<absl::Status> Session::Run() {
   if (services_.open_transcript) transcript_ = services_.open_transcript(core_.client());
   core_.SetTranscript(transcript_.get());
   absl::Status why = co_await Converse();
-  if (awaits_tls_command_) ReportTlsFailure(why);
+  if (awaits_tls_command_) {
+    ReportTlsFailure(why);
+  } else if (const std::string failure = core_.UnreportedFailure();
+             !failure.empty() && !absl::IsCancelled(why)) {
+    services_.observer->OnFailed(core_.client(), kDisconnect, failure);
+  }
   if (transcript_ != nullptr) {
     transcript_->Add(Transcript::Kind::kNote, why.ok()
                                                   ? "connection closed"
@@ -73,8 +78,16 @@ asio::awaitable<absl::Status> Session::Converse() {
   OpenCheck();
   core_.Greet();
   absl::Status io;
+  bool is_first_input = !options_.implicit_tls;
   while (io.ok()) {
     const std::string_view received = stream_->Buffered();
+    constexpr std::string_view kTlsHandshakeRecord = "\x16\x03";
+    if (!received.empty() && std::exchange(is_first_input, false) &&
+        received.starts_with(kTlsHandshakeRecord)) {
+      services_.observer->OnFailed(core_.client(), kTlsHandshake,
+                                   "the client expects implicit TLS, but this port begins in plain "
+                                   "text; set the client to STARTTLS");
+    }
     size_t used = 0;
     const SessionCore::Wants wants = core_.Advance(received, &used);
     stream_->Consume(used);
@@ -264,20 +277,24 @@ asio::awaitable<absl::Status> Session::Handshake() {
 
 void Session::ReportTlsFailure(const absl::Status& why) {
   const bool is_complete = core_.client().tls.active;
-  const bool is_health_check = options_.implicit_tls && (is_complete || absl::IsOutOfRange(why));
+  const absl::Duration age =
+      services_.clock->SinceBoot() - (session_end_ - options_.limits.session_timeout);
+  const bool was_silent = options_.implicit_tls && absl::IsOutOfRange(why);
+  const bool is_health_check =
+      (options_.implicit_tls && is_complete) || (was_silent && age < absl::Seconds(4));
   if (why.ok() || absl::IsCancelled(why) || is_health_check) return;
   std::string_view reason = Message(why);
   if (is_complete) {
     reason =
         "the client sent no command after the TLS handshake; it may have rejected the "
         "certificate's name";
-  } else if (absl::IsDeadlineExceeded(why)) {
+  } else if (was_silent || absl::IsDeadlineExceeded(why)) {
     reason = options_.implicit_tls
                  ? "the TLS handshake timed out; the client may expect STARTTLS, but this port has "
                    "implicit TLS"
                  : "the TLS handshake timed out; a firewall may interfere with STARTTLS";
   }
-  services_.observer->OnTlsFailed(core_.client(), reason);
+  services_.observer->OnFailed(core_.client(), kTlsHandshake, reason);
 }
 
 void Session::Stop() {

@@ -297,6 +297,7 @@ void SessionCore::OnCommitted(const absl::StatusOr<std::string>& queue_id,
   const Reply reply = own_words ? *refusal : ReplyForSubmission(queue_id.status(), id);
   if (reply.positive()) {
     observer_.OnAccepted(*envelope_, final_, id);
+    has_reported_ = true;
     errors_ = 0;
     submission_open_ = false;  // There is nothing left to abandon.
   }

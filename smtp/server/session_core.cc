@@ -1,5 +1,6 @@
 #include "smtp/server/session_core.h"
 
+#include <fmt/ranges.h>
 #include "base/ascii.h"
 #include "base/check.h"
 #include "base/text.h"
@@ -311,6 +312,13 @@ void SessionCore::Report(const Reply& reply, std::string to) {
     rejection.message_id = Printable(headers_.message_id(), 998);
   }
   observer_.OnRejected(client_, rejection, reply);
+  const bool is_protocol_error =
+      verb_ != "AUTH" &&
+      (reply.code() == 500 || reply.enhanced() == EnhancedCode{5, 5, 1} ||
+       (reply.enhanced() == EnhancedCode{4, 4, 2} && rejection.recipients.empty()));
+  has_reported_ |= !is_protocol_error;
+  if (is_protocol_error && first_protocol_error_.empty())
+    first_protocol_error_ = format("{}{}{}", reply.ToString(), verb_.empty() ? "" : " to ", verb_);
 }
 
 void SessionCore::Close(const Reply& reply) {
@@ -328,6 +336,7 @@ void SessionCore::CloseWith421(EnhancedCode enhanced, std::string_view text) {
 
 void SessionCore::Forget() {
   if (transaction_ && checks_ != nullptr) checks_->OnTransactionEnd();
+  has_had_transaction_ |= transaction_.has_value();
   transaction_.reset();
   if (std::exchange(submission_open_, false)) abandon_ = true;
   queue_id_.clear();
@@ -338,6 +347,30 @@ void SessionCore::Forget() {
 void SessionCore::OnTimeout() {
   verb_ = "";
   CloseWith421({4, 4, 2}, "Timeout exceeded");
+}
+
+std::string SessionCore::UnreportedFailure() const {
+  if (has_reported_) return "";
+  if (!first_protocol_error_.empty()) return "no mail followed the reply " + first_protocol_error_;
+  if (client_.ehlo_name.empty()) return "";
+  if (receiving_content())
+    return "the connection ended during the content; a firewall or the path MTU may be the cause";
+  if (transaction_)
+    return format("the client disconnected after {}",
+                  transaction_->recipients.empty() ? "MAIL" : "RCPT");
+  if (login_ != nullptr) return "the client disconnected during AUTH";
+  if (has_had_transaction_ || !client_.auth_user.empty()) return "";
+  const bool has_tls = client_.tls.active || (tls_available_ && options_.starttls_offered);
+  if (const std::vector<std::string> mechanisms = Mechanisms();
+      client_.esmtp && has_tls && !mechanisms.empty()) {
+    if (!client_.tls.active)
+      return "the client left after EHLO; it may need AUTH, which is offered only after STARTTLS";
+    return format("the client left after EHLO; it may support none of the AUTH mechanisms {}",
+                  fmt::join(mechanisms, ", "));
+  }
+  if (phase_ == Phase::kClosed) return "";  // By QUIT.
+  return format("the client disconnected after {}; it may need {}, which this port does not offer",
+                client_.esmtp ? "EHLO" : "HELO", has_tls ? "AUTH" : "STARTTLS or AUTH");
 }
 
 bool SessionCore::between_transactions() const {

@@ -115,6 +115,9 @@ class SessionCore {
   // Content is expected, so that data_block_timeout counts rather than command_timeout.
   bool receiving_content() const;
   const ClientFacts& client() const { return client_; }
+  // At the end of the session: where the client gave up, and why it may have. Empty if the observer
+  // has been told of accepted or refused mail or of a failed login, or if it was only a check.
+  std::string UnreportedFailure() const;
 
  private:
   enum class Phase {
@@ -242,6 +245,9 @@ class SessionCore {
   std::string_view verb_;  // Of the command in progress; for the observer.
   int errors_ = 0;
   int refused_recipients_ = 0;
+  bool has_reported_ = false;  // A message, or a refusal of mail or of a login.
+  std::string first_protocol_error_;
+  bool has_had_transaction_ = false;
   bool stopping_ = false;
   bool abandon_ = false;  // kAbandon is owed.
   std::optional<Transaction> transaction_;

@@ -15,8 +15,9 @@
 
 namespace holdfast::smtp {
 
-// Rejection::command for OnTlsFailed(), where that is recorded like a rejection.
+// The stages of OnFailed(). A record of it has them as its Rejection::command.
 inline constexpr std::string_view kTlsHandshake = "TLS";
+inline constexpr std::string_view kDisconnect = "DISCONNECT";
 
 // One command or message that was refused.
 struct Rejection {
@@ -51,10 +52,11 @@ class SessionObserver {
                           const std::string& queue_id) {
     (void)envelope, (void)facts, (void)queue_id;
   }
-  // TLS has failed, so the client gets no reply. Not called for a health check of a port with
-  // implicit TLS, which closes the connection before or after the handshake.
-  virtual void OnTlsFailed(const ClientFacts& client, std::string_view reason) {
-    (void)client, (void)reason;
+  // The session has failed before its first message, but no mail or login was refused. Not
+  // called for a health check that only connects, or that greets and quits on a port without AUTH.
+  virtual void OnFailed(const ClientFacts& client, std::string_view stage,
+                        std::string_view reason) {
+    (void)client, (void)stage, (void)reason;
   }
   // `why` is OK after QUIT, kDeadlineExceeded, kAborted (vanished), kCancelled (stopped) otherwise.
   virtual void OnDisconnect(const ClientFacts& client, const absl::Status& why) {

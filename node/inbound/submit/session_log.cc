@@ -31,7 +31,10 @@ SessionLog::SessionLog(NodeMetrics& metrics, MetricRegistry& registry, const Lea
       clock_(clock),
       tls_failures_(registry.AddCounter(
           "holdfast_inbound_tls_failures_total",
-          "SMTP sessions of clients that ended in the TLS handshake or directly after it.")) {
+          "SMTP sessions of clients that ended in the TLS handshake or directly after it.")),
+      abandoned_(registry.AddCounter(
+          "holdfast_inbound_abandoned_sessions_total",
+          "SMTP sessions that clients gave up before their first message, without a refusal.")) {
   for (size_t i = 0; i < refused_.size(); ++i) {
     refused_.at(i) = &registry.AddCounter(
         "holdfast_refused_total",
@@ -55,23 +58,28 @@ void SessionLog::OnDisconnect(const smtp::ClientFacts& client, const absl::Statu
   if (rates != nullptr) rates->OnDisconnect(client);
 }
 
-void SessionLog::OnTlsFailed(const smtp::ClientFacts& client, std::string_view reason) {
-  tls_failures_.Increment();
+void SessionLog::OnFailed(const smtp::ClientFacts& client, std::string_view stage,
+                          std::string_view reason) {
+  (stage == smtp::kTlsHandshake ? tls_failures_ : abandoned_).Increment();
   {
     const int64_t minute = absl::ToInt64Minutes(clock_.SinceBoot());
     MutexLock lock(mutex_);
     if (std::exchange(minute_, minute) != minute) recorded_.clear();
-    if (recorded_.size() == kTlsFailuresMax ||
+    // Scanners abandon many sessions, and must leave room for failures of TLS.
+    if (recorded_.size() >= (stage == smtp::kTlsHandshake ? kFailuresMax : kFailuresMax / 2) ||
         !recorded_.insert(format("{} {}", client.address.ToString(), reason)).second)
       return;
   }
-  Log(LogLevel::kInfo, "client_tls_failed",
-      {{"client", ClientText(client)},
-       {"listener", client.listener.ToString()},
-       {"reason", reason}});
+  const std::string port = client.listener.ToString();
+  if (stage == smtp::kTlsHandshake) {
+    Log(LogLevel::kInfo, "client_tls_failed",
+        {{"client", ClientText(client)}, {"listener", port}, {"reason", reason}});
+  } else {
+    Log(LogLevel::kInfo, "client_disconnected",
+        {{"client", ClientText(client)}, {"listener", port}, {"reason", reason}});
+  }
   if (const RejectionListener* const listener = rejections_) {
-    (*listener)(client, {smtp::kTlsHandshake, "", "", ""},
-                smtp::Reply(454, {4, 7, 0}, std::string(reason)));
+    (*listener)(client, {stage, "", "", ""}, smtp::Reply(454, {4, 7, 0}, std::string(reason)));
   }
 }
 

@@ -24,7 +24,7 @@ namespace holdfast::node {
 
 class SessionLog final : public smtp::SessionObserver {
  public:
-  // Registers holdfast_refused_total and holdfast_inbound_tls_failures_total.
+  // Registers holdfast_refused_total and the counters of failed sessions.
   SessionLog(NodeMetrics& metrics, MetricRegistry& registry, const LeaderTable& leaders,
              const NodeHealth& health, const Clock& clock);
 
@@ -34,9 +34,10 @@ class SessionLog final : public smtp::SessionObserver {
                   const smtp::Reply& reply) override;
   void OnAccepted(const smtp::Envelope& envelope, const smtp::FinalFacts& facts,
                   const std::string& queue_id) override;
-  // Each minute, the same client and reason are recorded once, and at most kTlsFailuresMax in all.
-  static constexpr size_t kTlsFailuresMax = 100;
-  void OnTlsFailed(const smtp::ClientFacts& client, std::string_view reason) override;
+  // Each minute, the same client and reason are recorded once, and at most kFailuresMax in all.
+  static constexpr size_t kFailuresMax = 100;
+  void OnFailed(const smtp::ClientFacts& client, std::string_view stage,
+                std::string_view reason) override;
   void OnDisconnect(const smtp::ClientFacts& client, const absl::Status& why) override;
 
   // Hears which connections have ended, from now on. It outlives all sessions.
@@ -58,9 +59,10 @@ class SessionLog final : public smtp::SessionObserver {
   std::atomic<const RejectionListener*> rejections_{nullptr};
   const Clock& clock_;
   Counter& tls_failures_;
+  Counter& abandoned_;
   Mutex mutex_;
   int64_t minute_ ABSL_GUARDED_BY(mutex_) = 0;
-  std::set<std::string> recorded_ ABSL_GUARDED_BY(mutex_);  // TLS failures of that minute.
+  std::set<std::string> recorded_ ABSL_GUARDED_BY(mutex_);  // The failures of that minute.
 };
 
 }  // namespace holdfast::node

@@ -50,7 +50,8 @@ void DescribeRejection(const smtp::ClientFacts& client, const smtp::Rejection& r
   event.set_from_address(MendUtf8(rejection.from_address));
   event.set_subject(MendUtf8(rejection.subject));
   event.set_message_id(MendUtf8(rejection.message_id));
-  if (rejection.command != smtp::kTlsHandshake) {  // That reply is never sent.
+  // The reply of a failed session is never sent.
+  if (rejection.command != smtp::kTlsHandshake && rejection.command != smtp::kDisconnect) {
     event.set_code(static_cast<uint32_t>(reply.code()));
     if (reply.enhanced()) event.set_enhanced(reply.enhanced()->ToString());
   }
