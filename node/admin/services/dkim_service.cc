@@ -114,6 +114,25 @@ class DkimService final : public AdminMethods<admin::Dkim> {
     if (with_records) FillRecords({domain, key.selector}, key.key, out);
   }
 
+  // Another cluster may sign for the same domain. If all selectors seem taken, DNS has a wildcard.
+  void AvoidPublishedSelectors(std::vector<Wish>& wishes) const {
+    constexpr int kSelectorsTriedMax = 8;
+    const absl::Time now = parts_.clock.Now();
+    for (Wish& wish : wishes) {
+      if (!wish.key.key.cname_zone().empty()) continue;
+      const absl::Time deadline =
+          std::min(parts_.clock.Now() + absl::Seconds(2), now + absl::Seconds(10));
+      std::vector<DomainKey> taken = wish.others;
+      for (int i = 0; i < kSelectorsTriedMax; ++i) {
+        taken.push_back(
+            {NextSelector(taken, wish.key.key.algorithm(), /*by_cname=*/false, now), {}});
+        if (parts_.watch.IsPublished(wish.domain, taken.back().selector, deadline)) continue;
+        wish.key.selector = taken.back().selector;
+        break;
+      }
+    }
+  }
+
   // The selector that the operator gave, or else the next free one.
   absl::StatusOr<std::string> SelectorFor(const std::string& domain,
                                           const std::vector<DomainKey>& keys,
@@ -153,6 +172,7 @@ class DkimService final : public AdminMethods<admin::Dkim> {
     if (request.ed25519()) HOLDFAST_RETURN_IF_ERROR(WishEd25519(request, &wish));
     HOLDFAST_ASSIGN_OR_RETURN(wish.key.selector,
                               SelectorFor(domain, wish.others, wanted, request.selector()));
+    if (request.selector().empty()) AvoidPublishedSelectors(wishes);
     const std::string name = DkimRecordName({domain, wish.key.selector});
     HOLDFAST_RETURN_IF_ERROR(Make(wishes, NoteOf(call, name), call.deadline));
     Show(domain, wish.others, wish.key, /*with_records=*/true, response->mutable_key());
@@ -347,6 +367,7 @@ class DkimService final : public AdminMethods<admin::Dkim> {
       break;
     }
     if (wishes.empty()) return absl::OkStatus();
+    AvoidPublishedSelectors(wishes);
     const std::string detail =
         format("{} and others: {}",
                DkimRecordName({wishes.front().domain, wishes.front().key.selector}), wishes.size());

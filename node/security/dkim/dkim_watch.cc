@@ -35,6 +35,13 @@ boost::asio::awaitable<smtp::TextAnswer> LookUp(smtp::Resolver& resolver, std::s
   co_return answer;
 }
 
+// The answer must not hide a record that is published a moment later.
+boost::asio::awaitable<smtp::TextAnswer> LookUpInOtherCache(smtp::Resolver& resolver,
+                                                            std::string name) {
+  smtp::TextAnswer answer = co_await resolver.ForConfiguredHosts().LookupTxt(std::move(name));
+  co_return answer;
+}
+
 boost::asio::awaitable<std::vector<smtp::TextAnswer>> LookUpEverywhere(smtp::ZoneServers* servers,
                                                                        std::string name) {
   std::vector<smtp::TextAnswer> answers;
@@ -303,6 +310,31 @@ DkimWatch::Answers DkimWatch::Send(std::string name, std::string text_at) {
       parts_.executor, LookUpEverywhere(parts_.name_servers.get(), std::move(text_at)),
       boost::asio::use_future);
   return answers;
+}
+
+bool DkimWatch::IsPublished(const std::string& domain, const std::string& selector,
+                            absl::Time deadline) {
+  if (parts_.clock.Now() >= deadline) return false;
+  const std::string name = format("{}._domainkey.{}", selector, domain);
+  const auto arrives = [&](const auto& answer) {
+    return answer.wait_for(absl::ToChronoMilliseconds(deadline - parts_.clock.Now())) ==
+           std::future_status::ready;
+  };
+  // The resolver comes last, because a forwarder would cache the absence of the new key's record.
+  std::future<std::vector<smtp::TextAnswer>> servers = Send("", name).servers;
+  if (!arrives(servers)) return false;
+  std::vector<smtp::TextAnswer> answers = servers.get();
+  const auto is_unknown = [](const auto& one) {
+    return EvaluateKeyAnswer(one, "").kind == KeyLookup::kUnknown;
+  };
+  if (std::ranges::all_of(answers, is_unknown)) {
+    auto cached = boost::asio::co_spawn(parts_.executor, LookUpInOtherCache(*parts_.resolver, name),
+                                        boost::asio::use_future);
+    if (arrives(cached)) answers.push_back(cached.get());
+  }
+  const auto has_key = [](const std::string& text) { return text.find("p=") != std::string::npos; };
+  return std::ranges::any_of(
+      answers, [&](const auto& one) { return std::ranges::any_of(one.records, has_key); });
 }
 
 bool DkimWatch::Arrived(const Answers& answers) const {

@@ -50,6 +50,8 @@ class DkimWatch {
   // Checks these domains now. Returns the failed lookups, each with its reason.
   absl::StatusOr<std::vector<std::string>> Look(const std::vector<std::string>& domains,
                                                 const std::string& actor, absl::Time deadline);
+  // Whether DNS has a key under this name. False if there is no answer by `deadline`.
+  bool IsPublished(const std::string& domain, const std::string& selector, absl::Time deadline);
   DkimTimes times() const { return parts_.times(); }
   // Cancels a check in progress.
   void Stop();
