@@ -139,9 +139,29 @@ AccessCheck ReadAccessCheck(const ConfigScope& scope) {
   return check;
 }
 
+void NoteTrustedClients(const ConfigScope& scope, const AccessCheck& check,
+                        const std::vector<Network>& trusted) {
+  // Both lists can be very long. Wide networks come last, and are the likely ones.
+  constexpr size_t kComparedMax = 20;
+  const auto& networks = check.clients.networks;
+  for (size_t i = networks.size() - std::min(networks.size(), kComparedMax); i < networks.size();
+       ++i) {
+    const std::optional<Network> clients = Network::Parse(networks[i].first.ToString());
+    const auto covers = [&](const Network& one) {
+      return one.prefix_bits <= clients->prefix_bits && one.Contains(clients->base);
+    };
+    if (!clients || !networks[i].second || std::ranges::none_of(trusted, covers)) continue;
+    return scope.Note(ProblemKind::kWarning, "clients", 0,
+                      format("the check `{}` has no effect on {}: these clients are trusted, and "
+                             "inbound_checks apply only to others",
+                             check.name, clients->ToString()));
+  }
+}
+
 }  // namespace
 
-std::shared_ptr<const AccessSettings> ReadAccessChecks(const ConfigScope& root) {
+std::shared_ptr<const AccessSettings> ReadAccessChecks(const ConfigScope& root,
+                                                       const std::vector<Network>& trusted) {
   auto settings = std::make_shared<AccessSettings>();
   std::set<std::string> names;
   for (int i = 0; i < root.CountOf("inbound_checks"); ++i) {
@@ -152,6 +172,7 @@ std::shared_ptr<const AccessSettings> ReadAccessChecks(const ConfigScope& root) 
     }
     const ConfigScope scope = root.Nested("inbound_checks", i);
     const AccessCheck& check = settings->checks.emplace_back(ReadAccessCheck(scope));
+    if (check.action != AccessAction::kAllow) NoteTrustedClients(scope, check, trusted);
     if (!check.name.empty() && !names.insert(check.name).second) {
       scope.Problem("name", format("two inbound checks are called `{}`; rename one", check.name));
     }

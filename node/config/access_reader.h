@@ -5,11 +5,14 @@
 
 #include <memory>
 
+#include <vector>
 #include "node/config/config_text.h"
+#include "node/config/network_address.h"
 
 namespace holdfast::node {
 
-// Null if the policy has none.
-std::shared_ptr<const AccessSettings> ReadAccessChecks(const ConfigScope& root);
+// Null if the policy has none. It warns of clients that are `trusted`, and so never checked.
+std::shared_ptr<const AccessSettings> ReadAccessChecks(const ConfigScope& root,
+                                                       const std::vector<Network>& trusted);
 
 }  // namespace holdfast::node

@@ -48,6 +48,19 @@ TEST(AccessReaderTest, ReportsMistakes) {
   }
 }
 
+TEST(AccessReaderTest, WarnsOfACheckOfTrustedClients) {
+  const auto warnings = [](std::string_view clients) {
+    return ReadPolicy(
+               format(
+                   "trusted_networks: '192.0.2.0/24' inbound_checks {{ name: 'a' clients: '{}' }}",
+                   clients))
+        .warnings.size();
+  };
+  EXPECT_EQ(warnings("192.0.2.0/24"), 1U);
+  EXPECT_EQ(warnings("192.0.2.7"), 1U);
+  EXPECT_EQ(warnings("192.0.2.0/23"), 0U);
+}
+
 TEST(AccessReaderTest, ChecksAreOffByDefaultAndNeedLevel4) {
   EXPECT_EQ(ReadPolicy("").settings.inbound_checks, nullptr);
   constexpr std::string_view kCheck = "inbound_checks { name: 'a' require: VALID_HELO }";

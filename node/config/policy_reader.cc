@@ -73,7 +73,7 @@ class PolicyReader {
     settings_.domain_profiles = ReadDomainProfiles(root_, default_route_.tls);
     settings_.streams = ReadStreams(root_);
     settings_.pools = ReadPools(root_);
-    settings_.inbound_checks = ReadAccessChecks(root_);
+    settings_.inbound_checks = ReadAccessChecks(root_, AllTrusted());
     settings_.blocklists = ReadBlocklists(root_, options_);
     return std::move(settings_);
   }
