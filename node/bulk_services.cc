@@ -82,7 +82,7 @@ void BulkServices::Start() {
 void BulkServices::Serve(std::vector<std::unique_ptr<grpc::Service>>* services) {
   const NodeEnv& env = node_.env();
   AddMailingRoutes(*mailings_, api_->idempotency(), api_->router());
-  services->push_back(MakeMailingService(*mailings_, node_.relay->groups(), clock_));
+  services->push_back(MakeMailingService(*mailings_, env));
   AddSuppressionRoutes(api_->router(), suppression_->suppressions(), state_.policy);
   services->push_back(MakeSuppressionService(*suppression_, state_.level));
   AddUnsubscribeRoutes(api_->router(), suppression_->suppressions(), state_.policy,

@@ -24,6 +24,7 @@
 #include "node/replication/records/stored_secret.h"
 #include "node/runtime/dispatch/dot_notes.h"
 #include "node/runtime/relay/node_options.h"
+#include "node/runtime/store/amnesia.h"
 #include "node/runtime/store/divergence_file.h"
 #include "node/runtime/store/free_space.h"
 #include "queue/state/rows.h"
@@ -105,7 +106,26 @@ void Node::Impl::AnswerEarly() {
   admin_.ServeHttp();
 }
 
-absl::Status Node::Impl::OpenStore(const std::function<bool()>& give_up) {
+absl::Status Node::Impl::OpenStoreOrWait(const std::function<bool()>& give_up) {
+  const absl::StatusOr<bool> exists = NodeStoreExists(settings_, clock_);
+  absl::Status status = exists.status();
+  status.Update(OfGrpcServer(node_.room.Start(exists.value_or(true))));
+  if (status.ok()) status = OpenStore(*exists, give_up);
+  // The cluster does not let this node begin with an empty directory.
+  const bool is_refused =
+      !exists.value_or(true) && !node_.room.peers().empty() && absl::IsFailedPrecondition(status);
+  const auto ends = [&] {
+    // Its disk was mounted late.
+    if (is_refused && node_.process.restart && NodeStoreExists(settings_, clock_).value_or(false))
+      node_.process.restart();
+    return give_up();
+  };
+  if (is_refused || absl::IsDataLoss(status))
+    HOLDFAST_RETURN_IF_ERROR(WaitForRepair(status, absl::InfiniteDuration(), ends));
+  return status;
+}
+
+absl::Status Node::Impl::OpenStore(bool exists, const std::function<bool()>& give_up) {
   // Read at every start: a first start that ended before its policy was replicated must not leave
   // the default one in effect. ClusterDuties proposes it only if there is none yet.
   const auto check_seed = [this]() -> absl::Status {
@@ -121,18 +141,17 @@ absl::Status Node::Impl::OpenStore(const std::function<bool()>& give_up) {
     forming_.store(false);
     return first;
   };
-  HOLDFAST_ASSIGN_OR_RETURN(const bool exists, NodeStoreExists(settings_, clock_));
-  if (exists)
-    HOLDFAST_RETURN_IF_ERROR(node_.early->WaitForSpace(settings_.data_dir, SpaceToOpen(), give_up));
-  HOLDFAST_RETURN_IF_ERROR(OfGrpcServer(node_.room.Start(exists)));
+  if (exists) {
+    HOLDFAST_RETURN_IF_ERROR(WaitAfterDamage(give_up));
+    HOLDFAST_RETURN_IF_ERROR(WaitForSpace(SpaceToOpen(), give_up));
+  }
   absl::StatusOr<OpenedStore> opened;
   while (true) {
     opened = OpenNodeStore(settings_, clock_, node_.room.cluster_id(), first_nodes);
     if (!exists || opened.status().code() != absl::StatusCode::kResourceExhausted) break;
     // It takes more than that: a large log to bring into tables.
     HOLDFAST_ASSIGN_OR_RETURN(const FreeSpace too_little, FreeSpaceOf(settings_.data_dir));
-    HOLDFAST_RETURN_IF_ERROR(
-        node_.early->WaitForSpace(settings_.data_dir, MoreSpaceThan(too_little), give_up));
+    HOLDFAST_RETURN_IF_ERROR(WaitForSpace(MoreSpaceThan(too_little), give_up));
   }
   HOLDFAST_RETURN_IF_ERROR(opened.status());
   node_.store = std::move(opened->store);
@@ -481,11 +500,17 @@ absl::Status Node::Impl::WaitForMail(const std::function<bool()>& give_up) const
 absl::Status Node::Impl::Start(const std::function<bool()>& give_up) {
   clock_file_.emplace(settings_.data_dir, ReadKernelBootId(), ProcessClock());
   AnswerEarly();
-  HOLDFAST_RETURN_IF_ERROR(OpenStore(give_up));
+  HOLDFAST_RETURN_IF_ERROR(OpenStoreOrWait(give_up));
   crash_file_ =
       node_.shutdown.Make<CrashFile>(StopPhase::kStorage, settings_.data_dir, clock_.Now());
   node_.early->WaitsNoMore();
-  HOLDFAST_RETURN_IF_ERROR(StartGroups());
+  // It may crash again before its first heartbeat.
+  if (const Problem crashes = crash_file_->ProblemAt(clock_.Now()); !crashes.text.empty())
+    TellPeers(crashes);
+  const absl::Status started = StartGroups();
+  if (absl::IsDataLoss(started) && node_.host != nullptr)
+    RecordDamage(settings_.data_dir, std::string(Message(started)));
+  HOLDFAST_RETURN_IF_ERROR(started);
   HOLDFAST_RETURN_IF_ERROR(WaitForLeadership());
   admin_.Start(bulk_);
   node_.early->LeaveSocket();

@@ -28,7 +28,18 @@ class Node::Impl {
   void CheckPolicyFile();
 
  private:
-  absl::Status OpenStore(const std::function<bool()>& give_up);
+  // --- node_absence.cc. kCancelled: `give_up` returned true. ---
+  // Waits for their answers, at most a second.
+  void TellPeers(const Problem& problem);
+  // Without a supervisor, it returns once the peers are told.
+  absl::Status WaitForRepair(const absl::Status& cause, absl::Duration at_most,
+                             const std::function<bool()>& give_up);
+  absl::Status WaitAfterDamage(const std::function<bool()>& give_up);
+  absl::Status WaitForSpace(const NeededSpace& needed, const std::function<bool()>& give_up);
+
+  // --- node.cc ---
+  absl::Status OpenStore(bool exists, const std::function<bool()>& give_up);
+  absl::Status OpenStoreOrWait(const std::function<bool()>& give_up);
   // Starts accepting connections. False if it already did.
   bool Listen();
   // /healthz, /readyz, `holdfast status`: available from startup.

@@ -39,6 +39,12 @@ void StartupResponder::OnWaiting(const std::string& why) {
   if (!waits_.exchange(true)) (void)NotifySystemd(format("READY=1\nSTATUS={}", why));
 }
 
+void StartupResponder::OnOutOfService(const std::string& why) {
+  waits_.store(false);  // So that systemd gets the new status.
+  OnWaiting("this node cannot use its store");
+  parts_.health.SetStarting(why);
+}
+
 void StartupResponder::WaitsNoMore() {
   if (waits_.exchange(false)) parts_.health.SetStarting(kStarts);
 }

@@ -37,6 +37,8 @@ class StartupResponder {
   // Call repeatedly while the node waits for other nodes. `why` is a clause.
   void OnWaiting(const std::string& why);
   void WaitsNoMore();
+  // The same while it waits for an operator. Clients are not told `why`, which names files.
+  void OnOutOfService(const std::string& why);
   // Answers 452 until the disk of `data_dir` has the needed space. kCancelled: `give_up`.
   absl::Status WaitForSpace(const std::string& data_dir, const NeededSpace& needed,
                             const std::function<bool()>& give_up);

@@ -6,7 +6,9 @@
 #include <memory>
 #include <string>
 
+#include <sstream>
 #include "base/text.h"
+#include "node/common/audit_text.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
@@ -34,7 +36,15 @@ void PrintLines(const admin::AuditListResponse& all, std::ostream& out) {
     table.AddRow({format("{}", line.line()), TimeText(line.time()), ActorText(line), line.verb(),
                   line.detail(), line.reason().empty() ? "-" : line.reason()});
   }
-  table.Print(out);
+  std::stringstream rows;
+  table.Print(rows);
+  std::string row;
+  if (std::getline(rows, row)) out << row << '\n';
+  for (const admin::AuditLine& line : all.lines()) {
+    if (std::getline(rows, row)) out << row << '\n';
+    for (const std::string& change : node::AuditChangeLines(line.about()))
+      out << "        " << Shown(change) << '\n';
+  }
 }
 
 // The audit log keeps the names that commands had in their first release.
@@ -98,6 +108,8 @@ void AddAudit(CLI::App& app, Session& session) {
                    "only this user: the reported name, the system account or a uid");
   list->add_option("--verb", *request->mutable_verb(),
                    "only this command (\"queue remove\") or command group (\"queue\")");
+  list->add_option("--object", *request->mutable_object(),
+                   "only entries about this user, domain, address, webhook or other object");
   list->add_option("--limit", *limit,
                    "maximum number of entries, counted from the newest; 0 for all")
       ->capture_default_str();
@@ -106,6 +118,7 @@ void AddAudit(CLI::App& app, Session& session) {
       "the system account if that differs.\n"
       "Examples:\n"
       "  holdfast audit list --since 7d --actor anna\n"
+      "  holdfast audit list --object customer.example\n"
       "  holdfast audit list --verb \"queue remove\" --output json");
   session.OnRun(list, [&session, request, limit] { RunAuditList(session, *request, *limit); });
 }

@@ -278,6 +278,7 @@ void AddHostedLoad(const CLI::App& app, CLI::App* hosted, Session& session) {
 
 std::string HostedStateText(const admin::HostedDomainState& state) {
   std::string text = state.primary_state().empty() ? "-" : state.primary_state();
+  if (state.primary_not_reached()) text = "not contacted yet";
   if (state.over_quota()) text += ", over quota";
   return text;
 }

@@ -27,6 +27,7 @@
 #include "ops/cli/output/where_text.h"
 #include "ops/cli/remote/contexts.h"
 #include "ops/cli/remote/remote_node.h"
+#include "ops/cli/remote/tls_diagnosis.h"
 
 namespace holdfast::cli {
 namespace {
@@ -35,6 +36,7 @@ constexpr size_t kFileBytesMax = 1 << 20;
 constexpr const char* kSocketHere = "holdfast-data/admin.sock";
 constexpr const char* kInstalledDirectory = "/var/lib/holdfast";
 constexpr const char* kInstalledSocket = "/var/lib/holdfast/admin.sock";
+constexpr const char* kInstalledNodeFile = "/etc/holdfast/node.textproto";
 
 // Also where we may not look: the attempt to connect says why.
 bool IsThere(const char* path) { return access(path, F_OK) == 0 || errno == EACCES; }
@@ -221,7 +223,12 @@ void Session::FailToReach(std::string_view text) {
 bool Session::Unreachable(std::string_view why) {
   FailToReach(is_remote() ? format("{}: {}", options_.address, why)
                           : format("{}: {} (is holdfastd running?)", options_.socket, why));
-  if (quiet_ || node_is_named_ || ContextNames().empty()) return false;
+  if (quiet_ || node_is_named_) return false;
+  if (ContextNames().empty()) {
+    if (!IsThere(kInstalledNodeFile))
+      err() << "note: this machine has no node file; to create one, run `holdfast setup`\n";
+    return false;
+  }
   err() << (uses_current_context_
                 ? "note: this command uses the current context only with --address\n"
                 : "note: to use a saved context, run `holdfast context use NAME`\n");
@@ -277,6 +284,7 @@ bool Session::Connect() {
   }
   admin::AdminBundle credentials;
   if (!ReadCredentials(&credentials)) return false;
+  if (!quiet_) err() << ExpiryWarning(credentials, options_.context);
   if (options_.address.empty()) return ConnectToContext(std::move(credentials));
   connected_address_ = credentials.addresses(0);
   const auto channel = OpenChannel(connected_address_, &credentials, deadline_);

@@ -14,6 +14,8 @@ void PrintStatus(const admin::StatusResponse& status, std::ostream& out) {
       "node {}  {}  version {}  {}\n", status.node_id(), Shown(status.hostname()),
       Shown(status.version()),
       status.ready() ? "accepts mail" : "refuses mail: " + Shown(status.not_ready_reason()));
+  // Without its store, a node knows none of the figures.
+  if (!status.ready() && !status.has_queue() && status.policy_version() == 0) return;
   out << format("up since {}, policy version {}\n\n", TimeText(status.started()),
                 status.policy_version());
   for (const std::string& warning : status.warnings()) {

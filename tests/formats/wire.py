@@ -51,6 +51,7 @@ READ_PAST = {
     "holdfast.peer_call.Answer: field 22": "the answer, to those who asked",
     "holdfast.peer_call.Request: field 230": "a search in rejections: an older node refuses it, and is named as silent",
     "holdfast.peer_call.Answer: field 230": "the answer, to those who asked",
+    "holdfast.peer_call.Request: field 280": "why a node is out: an older one refuses it, and shows only the silence",
     "holdfast.peer_call.ShareAsk: field 9": "for how long a node has asked in vain: an older one estimates it",
     "holdfast.peer.Hello: field 9": "the process ID: an older node does not detect clones",
     "holdfast.peer.Hello: field 10": "an announced address: an older node keeps the one that it knows",

@@ -15,6 +15,7 @@ absl::Status WriteAudit(Groups& groups, const Clock& clock, const AuditNote& not
   audit.set_verb(note.verb);
   audit.set_reason(note.reason);
   audit.set_detail(note.detail);
+  audit.set_objects(note.objects);
   audit.set_stamped_us(absl::ToUnixMicros(note.begun));
   return ProposeAndWait(groups, clock, kControlGroup, std::move(command), {}, deadline).status;
 }

@@ -19,6 +19,7 @@
 
 #include "base/clock.h"
 #include "base/status.h"
+#include "node/replication/control/audit.h"
 #include "node/replication/groups/groups.h"
 
 namespace holdfast::node {
@@ -28,7 +29,8 @@ struct AuditNote {
   std::string verb;
   std::string reason;
   std::string detail;
-  absl::Time begun;  // Identifies the record, with actor and verb.
+  absl::Time begun;          // Identifies the record, with actor and verb.
+  std::string objects = {};  // From EncodeAuditObjects().
 };
 
 absl::Status WriteAudit(Groups& groups, const Clock& clock, const AuditNote& note,

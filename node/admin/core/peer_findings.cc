@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "base/utf8.h"
 #include "node/admin/core/problem_kinds.h"
 #include "node/admin/core/utf8_sanitizer.h"
 #include "node/common/guarded_clock.h"
@@ -54,6 +55,13 @@ void AddFindings(const std::vector<Problem>& problems, const RefusedLoginMap& lo
     one.set_login(FindingText(login));
     one.set_reason(FindingText(reason));
   }
+}
+
+peer_call::Absence AbsenceOf(const Problem& problem) {
+  peer_call::Absence absence;
+  absence.set_kind(std::string(TraitsOf(problem.kind).name));
+  absence.set_text(MendUtf8(CutUtf8(problem.text, kAbsenceBytesMax / 4)));
+  return absence;
 }
 
 RefusedLoginMap RefusedLogins(const ProviderAuthGate& gate, const PolicySnapshot& policy,

@@ -54,4 +54,7 @@ std::vector<Problem> LoginProblems(const RefusedLoginMap& logins, const PolicySn
 // The delay of mail on this route, if its login is refused.
 std::optional<WaitText> LoginWait(const RefusedLoginMap& logins, const RouteSettings& route);
 
+// For a node that sends no heartbeats because of `problem`.
+peer_call::Absence AbsenceOf(const Problem& problem);
+
 }  // namespace holdfast::node

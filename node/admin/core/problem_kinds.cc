@@ -52,6 +52,18 @@ constexpr ProblemTraits kProblemKinds[] = {
     {Problem::kNodeSilent, "node_silent", ProblemTraits::kNodes, admin::ATTENTION,
      ProblemTarget::NODE, "", "The node sends no heartbeats",
      "Check that the node is running and reachable."},
+    {Problem::kStoreUnusable, "store_unusable", ProblemTraits::kNodes, admin::ATTENTION,
+     ProblemTarget::NODE, "",
+     "The node is out, because its store is damaged, missing or out of date",
+     "If the store cannot be brought back, stop the node, and replace it from another one "
+     "(docs/runbooks/replace-a-node.md)."},
+    {Problem::kDiskFull, "disk_full", ProblemTraits::kNodes, admin::ATTENTION, ProblemTarget::NODE,
+     "", "The node is out, because its disk is full",
+     "Free space outside its store, or enlarge the disk; it then continues by itself. Otherwise "
+     "replace the node."},
+    {Problem::kNodeRefused, "node_refused", ProblemTraits::kNodes, admin::ATTENTION,
+     ProblemTarget::NODE, "",
+     "The node's connections are refused for its clock, timers, version or history", ""},
     {Problem::kNodeDrained, "node_drained", ProblemTraits::kNodes, admin::ATTENTION,
      ProblemTarget::NODE, "", "An operator has drained the node", ""},
     {Problem::kNodeUnavailable, "node_unavailable", ProblemTraits::kNodes, admin::ATTENTION,

@@ -91,6 +91,12 @@ std::vector<std::span<const FoundMessage>> SplitIntoCommands(std::span<const Fou
   return commands;
 }
 
+std::vector<AuditObject> NamedMessages(const admin::QueueActionRequest& request) {
+  std::vector<AuditObject> objects;
+  for (const std::string& id : request.queue_ids()) objects.push_back({"message", id});
+  return objects;
+}
+
 }  // namespace
 
 absl::Status QueueHandlers::ChooseByFilter(const AdminCall& call,
@@ -251,6 +257,7 @@ absl::Status QueueHandlers::Act(const AdminCall& call, admin::QueueActionRequest
   if (changes && parts_.cluster.feature_level() >= LevelOf(Feature::kAuditNotes)) {
     if (run.begun_us == 0) run.begun_us = absl::ToUnixMicros(parts_.clock.Now());
     note.begun = absl::FromUnixMicros(run.begun_us);
+    note.objects = EncodeAuditObjects(NamedMessages(request), parts_.cluster.feature_level());
     note.detail = run.Detail(ChoiceText(request), chosen.size());
     const absl::Status noted = WriteAudit(parts_.groups, parts_.clock, note, call.deadline);
     if (!noted.ok()) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "node/admin/core/problem_kinds.h"
 #include "node/outbound/reputation/pause_store.h"
 #include "node/replication/control/pauses.h"
 #include "node/security/auth/users.h"
@@ -93,6 +94,21 @@ std::vector<Problem> PauseProblems(const PolicySnapshot& policy, absl::Time now)
   return problems;
 }
 
+std::optional<Problem> CauseOfSilence(const admin::ClusterNode& node) {
+  for (const admin::NodeProblem& one : node.problems()) {
+    Problem problem = ProblemOfNode(node.node_id(), one);
+    if (problem.kind == Problem::kStoreUnusable) {
+      const std::string host = node.hostname().empty() ? "HOST" : node.hostname();
+      problem.remedy = {"cluster replace", {}, {{"node", problem.target}, {"new-node", host}}};
+    }
+    // Of two nodes that refuse each other, either may be at fault.
+    problem.text.insert(
+        0, problem.kind == Problem::kNodeRefused ? "not connected: " : "out of service: ");
+    if (TraitsOf(problem.kind).origin == ProblemTraits::kNodes) return problem;
+  }
+  return std::nullopt;
+}
+
 std::vector<Problem> MemberProblems(const admin::ClusterStatusResponse& cluster) {
   std::vector<Problem> problems;
   const Remedy status{"cluster status"};
@@ -112,7 +128,11 @@ std::vector<Problem> MemberProblems(const admin::ClusterStatusResponse& cluster)
                           {"cluster scrub", {}, {{"watch"}}}});
     }
     if (node.state() != admin::SILENT || node.awaited()) continue;
-    problems.push_back({Problem::kNodeSilent, id, format("node {} does not answer", id), status});
+    const std::optional<Problem> cause = CauseOfSilence(node);
+    problems.push_back(
+        {Problem::kNodeSilent, id,
+         cause ? format("node {}: {}", id, cause->text) : format("node {} does not answer", id),
+         status});
   }
   return problems;
 }

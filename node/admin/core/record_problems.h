@@ -8,10 +8,12 @@
 #include <string>
 #include <vector>
 
+#include <optional>
 #include "node/common/problem.h"
 #include "node/replication/control/pauses.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/records/record_store.h"
+#include "proto/admin.pb.h"
 
 namespace holdfast::admin {
 class ClusterStatusResponse;
@@ -30,5 +32,8 @@ Problem ProblemOfPause(const Pause& pause);
 std::vector<Problem> PauseProblems(const PolicySnapshot& policy, absl::Time now);
 // Members that send no status heartbeat, are stalled, or have another history.
 std::vector<Problem> MemberProblems(const admin::ClusterStatusResponse& cluster);
+
+// Why a node sends no heartbeats, if that is known.
+std::optional<Problem> CauseOfSilence(const admin::ClusterNode& node);
 
 }  // namespace holdfast::node

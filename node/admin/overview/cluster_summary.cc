@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/problem_kinds.h"
+#include "node/admin/core/record_problems.h"
 #include "node/admin/overview/overview_text.h"
 #include "node/common/cluster_health.h"
 
@@ -59,12 +60,6 @@ bool IsBehindBrokenLink(const admin::ClusterNode& node, const Cluster& cluster) 
                                         std::max(node.node_id(), cluster.node_id())});
 }
 
-// Reasons are written for SMTP clients, whose advice does not help an operator.
-std::string RefusalOf(const admin::ClusterNode& node) {
-  const std::string& reason = node.not_ready_reason();
-  return reason.substr(0, std::min(reason.find("; use another"), reason.find("; try another")));
-}
-
 struct Votes {
   size_t all = 0;
   size_t heard = 0;
@@ -91,7 +86,7 @@ Votes Count(const Cluster& cluster, absl::Time now) {
       if (!votes.why_not.empty()) continue;
     }
     if (votes.why_not.empty() || node.node_id() == cluster.node_id()) {
-      votes.why_not = node.state() == admin::DRAINING ? "drained" : RefusalOf(node);
+      votes.why_not = node.state() == admin::DRAINING ? "drained" : node.not_ready_reason();
     }
   }
   std::sort(votes.heard_at.rbegin(), votes.heard_at.rend());
@@ -154,7 +149,9 @@ MemberProblemList ListProblems(const admin::ClusterNode& node, absl::Duration si
   };
   const bool is_silent = node.state() == admin::SILENT;
   bool has_unexplained_refusal = node.state() == admin::NOT_READY && !node.store_only();
-  if (node.stalled() && node.diverged_node_ids().empty()) {
+  if (std::optional<Problem> cause = CauseOfSilence(node)) {
+    list.limiting.push_back(*std::move(cause));
+  } else if (node.stalled() && node.diverged_node_ids().empty()) {
     add(Problem::kReplicationStalled,
         format("{}replication is stalled", node.state() == admin::UP ? "" : "refuses mail; "),
         "cluster status");
@@ -181,7 +178,7 @@ MemberProblemList ListProblems(const admin::ClusterNode& node, absl::Duration si
   if (is_silent) return list;
   if (has_unexplained_refusal) {
     add(node.clock_off() ? Problem::kClockOff : Problem::kNodeUnavailable,
-        "refuses mail: " + RefusalOf(node), "status");
+        "refuses mail: " + node.not_ready_reason(), "status");
   } else if (node.clock_off()) {
     add(Problem::kClockOff,
         format("clock {} {}", FormatAge(absl::Milliseconds(std::abs(node.clock_ahead_ms()))),
@@ -255,7 +252,8 @@ void SummarizeNodes(const Cluster& cluster, absl::Time now, admin::OverviewRespo
     look.set_node_id(node.node_id());
     look.set_hostname(node.hostname());
     look.set_state(node.store_only() ? "store-only" : "accepts mail");
-    if (!limiting.empty()) look.set_state(limiting.front().text);
+    if (!limiting.empty())
+      look.set_state(CauseOfSilence(node) ? "no heartbeat" : limiting.front().text);
     look.set_mood(limiting.empty() ? admin::WELL : mood);
     look.set_version(node.version());
     look.set_groups_led(node.groups_led());

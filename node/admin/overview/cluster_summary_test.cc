@@ -102,7 +102,7 @@ TEST(ClusterSummaryTest, ANodeThatCannotLeadOrRefusesMailIsNamedWithItsCause) {
   admin::ClusterStatusResponse cluster = Cluster({kUp, admin::NOT_READY, admin::NOT_READY});
   cluster.mutable_nodes(0)->set_cannot_lead("no outbound path to mx.test:25");
   cluster.mutable_nodes(1)->set_not_ready_reason("all SMTP sessions are in use");
-  cluster.mutable_nodes(2)->set_not_ready_reason("no secrets; use another one");
+  cluster.mutable_nodes(2)->set_not_ready_reason("no secrets");
   cluster.mutable_nodes(2)->set_cannot_lead("secrets.key is missing");
   for (const auto& [index, kind] :
        {std::pair(0, Problem::kNoOutboundPath), std::pair(2, Problem::kNoSecretsKey)}) {

@@ -7,17 +7,24 @@
 #include <string_view>
 #include <vector>
 
+#include "base/ascii.h"
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
+#include "node/config/written_names.h"
+#include "node/outbound/suppression/suppression_table.h"
+#include "node/outbound/suppression/suppressions.h"
 #include "node/replication/control/audit.h"
 #include "proto/audit.grpc.pb.h"
+#include "smtp/protocol/address.h"
 
 namespace holdfast::node {
 namespace {
 
 constexpr uint32_t kLinesMax = 1000;
 constexpr uint32_t kLinesPerRead = 500;
+constexpr size_t kAuditPageBytes = 3 << 20;  // Clients of gRPC accept 4 MiB by default.
+constexpr size_t kObjectNameBytesMax = 512;
 constexpr uint64_t kSecondsMax = uint64_t{10000} * 24 * 3600;
 constexpr absl::Duration kFreshMax = absl::Seconds(2);
 
@@ -45,6 +52,51 @@ bool IsVerb(const admin::AuditLine& line, const std::string& verb) {
   return verb.empty() || line.verb() == verb || line.verb().starts_with(verb + " ");
 }
 
+// The forms in which entries name an object, in lower case.
+std::vector<std::string> NamesOfObject(std::string_view written) {
+  written = Trimmed(written);
+  if (written.empty()) return {};
+  std::vector<std::string> names = {smtp::ToLowerAscii(written)};
+  if (auto domain = WrittenDomain(written)) names.push_back(*std::move(domain));
+  if (const auto row = SuppressionFor(written, "", "", SuppressionReason::kManual); row.ok())
+    names.push_back(HashText(row->address_hash));
+  return names;
+}
+
+bool IsAboutObject(const admin::AuditLine& line, const std::vector<std::string>& names) {
+  if (names.empty()) return true;
+  std::string text = format(" {} ", line.detail());
+  for (const admin::AuditObject& one : line.about().objects()) {
+    text += format("{} {} ", one.kind(), one.name());
+    for (const admin::AuditChange& change : one.changes()) {
+      if (change.field() == "user") text += format("{} {} ", change.before(), change.after());
+    }
+  }
+  text = smtp::ToLowerAscii(text);
+  constexpr std::string_view kBefore = " /@\"";
+  constexpr std::string_view kAfter = " /,:\"";
+  for (const std::string& name : names) {
+    for (size_t at = 0; (at = text.find(name, at + 1)) != std::string::npos;) {
+      if (kBefore.find(text[at - 1]) != std::string_view::npos &&
+          kAfter.find(text[at + name.size()]) != std::string_view::npos)
+        return true;
+    }
+  }
+  return false;
+}
+
+// The log stores only hashes, so that an address can be erased.
+void ShowSuppressedAddresses(const AuditServiceParts& parts, admin::AuditObjects* about) {
+  for (admin::AuditObject& one : *about->mutable_objects()) {
+    const std::optional<std::string> hash = ParseHashText(one.name());
+    if (one.kind() != "suppression" || !hash) continue;
+    const auto found = ListSuppressions(parts.tables, {.address_hash = *hash, .inactive = true}, "",
+                                        1, parts.clock.Now());
+    if (found.ok() && !found->rows.empty() && !found->rows[0].address.empty())
+      one.set_name(found->rows[0].address);
+  }
+}
+
 class AuditService final : public AdminMethods<admin::Audit> {
  public:
   explicit AuditService(const AuditServiceParts& parts) : parts_(parts) {}
@@ -54,6 +106,10 @@ class AuditService final : public AdminMethods<admin::Audit> {
  private:
   absl::Status List(const AdminCall& call, const admin::AuditListRequest& request,
                     admin::AuditListResponse* response) {
+    if (request.object().size() > kObjectNameBytesMax)
+      return absl::InvalidArgumentError("the name of the object is longer than 512 bytes");
+    const std::vector<std::string> names = NamesOfObject(request.object());
+    size_t bytes = 0;
     const uint32_t lines_max =
         request.lines_max() == 0 ? kLinesMax : std::min(request.lines_max(), kLinesMax);
     if (request.before_line() == 0) {
@@ -80,9 +136,14 @@ class AuditService final : public AdminMethods<admin::Audit> {
       for (auto row = rows.rbegin(); row != rows.rend(); ++row) {
         if (row->number >= behind || row->stamped_us < since_us) continue;
         admin::AuditLine line = AuditLineOf(*row);
-        if (!IsBy(line, request.actor()) || !IsVerb(line, request.verb())) continue;
+        if (!IsBy(line, request.actor()) || !IsVerb(line, request.verb()) ||
+            !IsAboutObject(line, names))
+          continue;
+        if (line.has_about()) ShowSuppressedAddresses(parts_, line.mutable_about());
+        bytes += line.ByteSizeLong();
         *response->add_lines() = std::move(line);
-        if (static_cast<uint32_t>(response->lines_size()) < lines_max) continue;
+        if (static_cast<uint32_t>(response->lines_size()) < lines_max && bytes < kAuditPageBytes)
+          continue;
         response->set_next_before_line(row->number);
         return absl::OkStatus();
       }
@@ -105,6 +166,8 @@ admin::AuditLine AuditLineOf(const AuditRow& row) {
   line.set_verb(row.verb);
   line.set_detail(row.detail);
   line.set_reason(row.reason);
+  if (!row.objects.empty() && !line.mutable_about()->ParseFromString(row.objects))
+    line.clear_about();
   return line;
 }
 

@@ -18,10 +18,13 @@ class AuditLine;
 
 namespace holdfast::node {
 
+class TableReader;
+
 struct AuditServiceParts {
   const ControlMachine& control;
   const Clock& clock;
   FreshRows fresh;
+  const TableReader& tables;
 };
 
 // Converts a stored record for the API.

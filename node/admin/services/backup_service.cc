@@ -333,12 +333,16 @@ absl::Status BackupService::CarryOut(const AdminCall& call, const std::string& r
   head.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   const std::string what = BackupText(backup);
   // Leaves room for the log entry's overhead.
-  constexpr size_t kBytesMax = kChangeBytesMax - 4096;
+  constexpr size_t kBytesMax = kChangeBytesMax - 4096 - kAuditObjectsBytesMax;
   const std::vector<command::SetRecords> commands = RestoreCommands(plan.changes, head, kBytesMax);
   for (size_t i = 0; i < commands.size(); ++i) {
     command::Command command;
     command::SetRecords& set = *command.mutable_set_records();
     set = commands[i];
+    std::vector<AuditObject> objects;
+    for (const command::RecordChange& one : set.changes())
+      objects.push_back({one.kind(), one.name(), !one.has_value()});
+    set.set_objects(EncodeAuditObjects(objects, parts_.level.agreed()));
     set.set_detail(
         commands.size() == 1 ? what : format("{}, part {} of {}", what, i + 1, commands.size()));
     const absl::Status done = ProposeAndWait(parts_.groups, parts_.clock, kControlGroup,

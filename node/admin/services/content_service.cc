@@ -42,9 +42,13 @@ class ContentService final : public AdminMethods<admin::Looks> {
     std::vector<LateGroup> late;
     HOLDFAST_ASSIGN_OR_RETURN(const FoundMessage found,
                               parts_.queue.FindFresh(call, request.queue_id(), &late));
-    const AuditNote note{call.Audited(), call.action, request.reason(),
-                         format("{}{}", request.queue_id(), request.body() ? " --body" : ""),
-                         parts_.clock.Now()};
+    const AuditNote note{
+        call.Audited(),
+        call.action,
+        request.reason(),
+        format("{}{}", request.queue_id(), request.body() ? " --body" : ""),
+        parts_.clock.Now(),
+        EncodeAuditObjects({{"message", request.queue_id()}}, parts_.level.agreed())};
     HOLDFAST_RETURN_IF_ERROR(
         Annotate(WriteAudit(parts_.groups, parts_.clock, note, call.deadline),
                  "the message is not shown, because the audit log cannot be written"));

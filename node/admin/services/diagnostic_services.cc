@@ -18,7 +18,8 @@ void AddDiagnosticServices(const DiagnosticParts& parts,
   const FreshRows fresh = FreshRowsOf(parts);
   services->push_back(MakeRouteService({parts, parts.relay.queues()}));
   services->push_back(MakeHistoryService({parts, parts.history, fresh, parts.rejections}));
-  services->push_back(MakeAuditService({parts.relay.control(), parts.clock, fresh}));
+  services->push_back(
+      MakeAuditService({parts.relay.control(), parts.clock, fresh, parts.relay.tables().reader()}));
   const MailImport::Parts import{{parts},
                                  [&relay = parts.relay] { return relay.submit().NextQueueId(); },
                                  parts.compress_bodies,

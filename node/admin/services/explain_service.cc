@@ -206,7 +206,7 @@ absl::Status ExplainService::WhyHere(const AdminCall& call, const admin::WhyRequ
               next <= parts_.clock.Now()
                   ? ""
                   : format("run `holdfast queue retry {}` to retry it now", request.queue_id()),
-              &one);
+              &one, next > parts_.clock.Now() ? std::optional(next) : std::nullopt);
     }
   }
   return absl::OkStatus();

@@ -159,6 +159,8 @@ class HostedService final : public AdminMethods<admin::Hosted> {
     for (HostedStateSource* source : parts_.hooks.state_sources()) {
       source->Summarize(domain, &state);
     }
+    // Primaries that have not failed are probed only from this level on.
+    if (!parts_.level.Has(Feature::kPrimaryFaults)) state.clear_primary_not_reached();
     return state;
   }
 

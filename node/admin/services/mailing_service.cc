@@ -33,8 +33,7 @@ absl::Status CheckListLines(std::string_view list) {
 
 class MailingService final : public AdminMethods<admin::Mailings> {
  public:
-  MailingService(Mailings& mailings, Groups& groups, const Clock& clock)
-      : mailings_(mailings), groups_(groups), clock_(clock) {}
+  MailingService(Mailings& mailings, NodeEnv env) : mailings_(mailings), env_(std::move(env)) {}
 
   HOLDFAST_ADMIN_METHOD(CreateMailing, Create);
   HOLDFAST_ADMIN_METHOD(ParseList, Parse);
@@ -118,23 +117,23 @@ class MailingService final : public AdminMethods<admin::Mailings> {
     constexpr absl::Duration kWaitMax = absl::Seconds(2);
     if (!response.has_mailing() || response.repeated()) return;
     const admin::Mailing& mailing = response.mailing();
-    const AuditNote note{call.Audited(), action, call.reason,
-                         format("{} from {}", mailing.id(), mailing.from()), clock_.Now()};
+    const AuditNote note{
+        call.Audited(),   action,
+        call.reason,      format("{} from {}", mailing.id(), mailing.from()),
+        env_.clock.Now(), EncodeAuditObjects({{"mailing", mailing.id()}}, env_.level.agreed())};
     // The change is committed, and the mailing's state names the actor too.
-    (void)WriteAudit(groups_, clock_, note,
+    (void)WriteAudit(env_.groups, env_.clock, note,
                      note.begun + std::min(kWaitMax, (call.deadline - note.begun) / 2));
   }
 
   Mailings& mailings_;
-  Groups& groups_;
-  const Clock& clock_;
+  const NodeEnv env_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> MakeMailingService(Mailings& mailings, Groups& groups,
-                                                  const Clock& clock) {
-  return std::make_unique<MailingService>(mailings, groups, clock);
+std::unique_ptr<grpc::Service> MakeMailingService(Mailings& mailings, const NodeEnv& env) {
+  return std::make_unique<MailingService>(mailings, env);
 }
 
 }  // namespace holdfast::node

@@ -6,8 +6,7 @@
 
 #include <memory>
 
-#include "base/clock.h"
-#include "node/replication/groups/groups.h"
+#include "node/replication/env/node_env.h"
 
 namespace grpc {
 class Service;
@@ -17,7 +16,6 @@ namespace holdfast::node {
 
 class Mailings;
 
-std::unique_ptr<grpc::Service> MakeMailingService(Mailings& mailings, Groups& groups,
-                                                  const Clock& clock);
+std::unique_ptr<grpc::Service> MakeMailingService(Mailings& mailings, const NodeEnv& env);
 
 }  // namespace holdfast::node

@@ -14,7 +14,9 @@
 #include "node/config/stream_settings.h"
 #include "node/outbound/delivery/signed_content.h"
 #include "node/outbound/limits/destination_limits.h"
+#include "node/outbound/limits/pause_lookup.h"
 #include "node/replication/control/hosted_domains.h"
+#include "node/replication/control/pauses.h"
 #include "node/security/domains/domain_signer.h"
 #include "queue/schedule/limit_key.h"
 #include "queue/schedule/route_lookup.h"
@@ -36,6 +38,7 @@ struct Limits {
   queue::PermitWait::Why why = queue::PermitWait::Why::kNothing;
   std::string waits_at;
   bool waits_for_stream = false;
+  Remedy resume = {"action list"};
 };
 
 // Runs on the apply context. `mailer` is null for any sender.
@@ -49,6 +52,9 @@ Limits LookUp(ShareExchange& shares, const PolicySnapshot& policy, const std::st
   found.why = waiting.wait.why;
   found.waits_at = std::string(waiting.key.name());
   found.waits_for_stream = waiting.key.is_stream();
+  if (const Pause* const pause =
+          PauseOf(policy, shares.next_hops(), destination, mailer, clock.Now()))
+    found.resume = pause->mail.Resume();
   const queue::LimitKey own = queue::LimitKey::Destination(destination);
   found.places.push_back(
       {destination, shares.permits().in_use(own), LimitsOf(policy, destination)});
@@ -79,7 +85,7 @@ std::string AdviceFor(const Limits& found) {
   }
   switch (found.why) {
     case Why::kPaused:
-      return format("run `holdfast destination resume` to end the pause of {}", found.waits_at);
+      return format("run `{}` to end the pause", found.resume.Command());
     case Why::kRate:
       return "the limit is message_rate in the policy";
     case Why::kConnections:
@@ -119,12 +125,13 @@ std::string RouteText(const RouteProbeReport& report, const PolicySnapshot& poli
 }  // namespace
 
 void AddLine(std::string topic, std::string text, std::string advice,
-             admin::ExplainResponse* response) {
+             admin::ExplainResponse* response, std::optional<absl::Time> until) {
   if (text.empty()) return;
   admin::ExplainLine& line = *response->add_lines();
   line.set_topic(std::move(topic));
   line.set_text(std::move(text));
   line.set_advice(std::move(advice));
+  if (until) line.mutable_until()->set_seconds(absl::ToUnixSeconds(*until));
 }
 
 absl::Status RouteExplainer::ExplainReply(const admin::ExplainReplyRequest& request,
@@ -214,7 +221,7 @@ absl::Status RouteExplainer::AddLimitLines(const PolicySnapshot& policy,
             "see `suppressions` in the policy", response);
   }
   *wait = found->wait;
-  AddLine("waits", wait->text, AdviceFor(*found), response);
+  AddLine("waits", wait->text, AdviceFor(*found), response, wait->until);
   return absl::OkStatus();
 }
 

@@ -70,6 +70,6 @@ class RouteExplainer {
 
 // Adds one line to an explanation, unless `text` is empty.
 void AddLine(std::string topic, std::string text, std::string advice,
-             admin::ExplainResponse* response);
+             admin::ExplainResponse* response, std::optional<absl::Time> until = std::nullopt);
 
 }  // namespace holdfast::node

@@ -226,6 +226,13 @@ class SuppressionService final : public AdminMethods<admin::SuppressionTable> {
       audit = {call.Audited(), call.action, "",
                rows.size() == 1 ? format("hash {}", HashText(rows.front().address_hash))
                                 : format("{} addresses", rows.size())};
+      for (const Suppression& row : rows) {
+        audit->objects.push_back({"suppression", HashText(row.address_hash)});
+        audit->objects.back().Compare("cause", "", std::string(ToString(row.reason)));
+        audit->objects.back().Compare("user", "", row.owner);
+        audit->objects.back().Compare("stream", "", row.stream);
+        audit->objects.back().Compare("erased", "", row.forgotten ? "true" : "");
+      }
     } else if (!request.continued()) {
       audit = {call.Audited(), "suppression import", "", request.source().substr(0, 500)};
     }

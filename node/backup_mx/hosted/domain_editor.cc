@@ -193,6 +193,15 @@ absl::Status DomainEditor::Remove(const HostedCall& call, const std::vector<std:
 absl::Status DomainEditor::Write(const HostedCall& call, const PolicySnapshot& policy,
                                  const std::vector<HostedDomains::Change>& changes,
                                  TableAudit audit) {
+  for (const auto& [name, settings] : changes) {
+    const HostedSettings* const known = policy.Hosted(name);
+    const HostedSettings before = known == nullptr ? HostedSettings() : *known;
+    const HostedSettings after = settings.value_or(HostedSettings());
+    AuditObject& object = audit.objects.emplace_back(AuditObject{"hosted", name, !settings});
+    object.Compare("primary", before.primary, after.primary);
+    object.Compare("profile", before.profile_name, after.profile_name);
+    object.Compare("contact", before.contact, after.contact);
+  }
   TableBatch batch;
   batch.SetAudit(std::move(audit));
   for (const HostedDomains::Change& change : changes) {

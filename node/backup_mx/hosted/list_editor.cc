@@ -110,6 +110,19 @@ void CountListChange(const admin::RecipientListChange& change, bool changed,
   if (response->changes_size() < kListedChangesMax) *response->add_changes() = change;
 }
 
+std::vector<AuditObject> ChangedLists(const admin::RecipientsChangeResponse& response,
+                                      const char* list) {
+  std::vector<AuditObject> objects;
+  for (const admin::RecipientListChange& one : response.changes()) {
+    const uint64_t before = one.entries_before();
+    objects.push_back({"hosted", one.domain()});
+    objects.back().Compare(
+        list, std::to_string(before),
+        format("{} (+{} -{})", before + one.added() - one.removed(), one.added(), one.removed()));
+  }
+  return objects;
+}
+
 // The keys of the request's addresses, by domain.
 std::map<std::string, std::set<std::string>> ReadEditedAddresses(
     const PolicySnapshot& policy, const admin::RecipientsEditRequest& request,
@@ -328,7 +341,8 @@ absl::Status ListLoad::Commit(absl::Time deadline) {
       call_.actor, "recipients load", call_.reason,
       format("{}{}{} domain{}, +{} -{}{}{}", source_, source_.empty() ? "" : ": ",
              response_->domains(), response_->domains() == 1 ? "" : "s", response_->added(),
-             response_->removed(), aliases_ ? " aliases" : "", force_ ? ", forced" : "")};
+             response_->removed(), aliases_ ? " aliases" : "", force_ ? ", forced" : ""),
+      ChangedLists(*response_, aliases_ ? "aliases" : "recipients")};
   if (response_->domains_changed() > deleted_.size()) {
     HOLDFAST_RETURN_IF_ERROR(load_.Commit(std::exchange(audit, std::nullopt)));
   }
@@ -382,7 +396,8 @@ absl::Status EditRecipients(TableStore& tables, const PolicySnapshot& policy,
   const int others = request.addresses_size() - 1;
   batch.SetAudit({call.actor, add ? "recipients add" : "recipients remove", call.reason,
                   format("{}{}", Trimmed(request.addresses(0)),
-                         others > 0 ? format(" and {} more", others) : "")});
+                         others > 0 ? format(" and {} more", others) : ""),
+                  ChangedLists(*response, "recipients")});
   return tables.WriteAndWait(std::move(batch), call.deadline);
 }
 

@@ -255,6 +255,8 @@ void OutageStatus::Summarize(const HostedDomain& domain, admin::HostedDomainStat
     if (state->phase != PrimaryPhase::kFailing) out->set_primary_state("refusing");
     SetOutageTimestamp(fault->since, out->mutable_down_since());
   }
+  out->set_primary_not_reached(out->primary_state() == "up" && state->offers_at == kNotYet &&
+                               state->returned_at == kNotYet);
   const QueuedMail waiting = WaitingOf(domain.name);
   out->set_waiting_messages(waiting.messages);
   out->set_waiting_bytes(waiting.bytes);

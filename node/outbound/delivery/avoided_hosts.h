@@ -21,8 +21,8 @@ std::string HostAddress(const smtp::Endpoint& endpoint);
 void PutAvoidedHostsLast(const AttemptTask& task, const Clock& clock,
                          std::vector<smtp::NextHop>* hops);
 
-// Recipients that such a host calls unknown, or refuses in unrecognized words, go on to the next host. If there is none, they stay
-// queued. Notes that in `report`, with the time until their retry.
+// Recipients that such a host calls unknown, or refuses in unrecognized words, go on to the next
+// host. If there is none, they stay queued. Notes that in `report`, with the time of their retry.
 void DistrustAvoidedHost(const AttemptTask& task, const Clock& clock,
                          smtp::TransactionResult* result, AttemptReport* report);
 

@@ -199,17 +199,21 @@ absl::StatusOr<size_t> Suppressions::ChangeAddress(SuppressionFilter filter, boo
   size_t total = 0;
   for (std::optional<std::string> cursor = ""; cursor;) {
     SuppressionPage page;
+    Audit entry = total == 0 ? audit : std::nullopt;
     const auto plan = [&](SuppressionPlan& changes) -> absl::Status {
       constexpr size_t kRowsAtOnce = 200;
+      if (entry) entry->objects = {{"suppression", HashText(filter.address_hash)}};
       HOLDFAST_ASSIGN_OR_RETURN(page, ListSuppressions(parts_.tables.reader(), filter, *cursor,
                                                        kRowsAtOnce, parts_.clock.Now()));
       for (const Suppression& row : page.rows) {
+        if (entry && remove)
+          entry->objects[0].Compare("cause", std::string(ToString(row.reason)), "");
         if (remove) HOLDFAST_RETURN_IF_ERROR(changes.Remove(row));
         if (forget) HOLDFAST_RETURN_IF_ERROR(changes.Forget(row));
       }
       return absl::OkStatus();
     };
-    HOLDFAST_RETURN_IF_ERROR(Change(plan, total == 0 ? audit : std::nullopt, deadline));
+    HOLDFAST_RETURN_IF_ERROR(Change(plan, entry, deadline));
     total += page.rows.size();
     cursor = page.next;
   }

@@ -62,6 +62,7 @@ class RowReader {
     rest_.remove_prefix(8);
     return value;
   }
+  bool at_end() const { return rest_.empty(); }
   std::string Text() {
     const uint64_t size = Number();
     HOLDFAST_CHECK(rest_.size() >= size) << "control row cut short";

@@ -103,6 +103,7 @@ AuditRow ReadAuditRow(std::string_view value) {
   row.verb = in.Text();
   row.reason = in.Text();
   row.detail = in.Text();
+  if (!in.at_end()) row.objects = in.Text();
   return row;
 }
 
@@ -306,6 +307,7 @@ ControlResult ControlState::ApplyRecords(const command::SetRecords& set, int64_t
   audit.set_verb(set.verb());
   audit.set_reason(set.reason());
   audit.set_detail(set.detail());
+  audit.set_objects(set.objects());
   audit.set_stamped_us(set.stamped_us());
   const bool is_lock = !set.changes().empty() && set.changes(0).kind() == kLockKind;
   if (!is_lock && set.verb() != kUpkeepVerb) AppendAudit(audit, index);
@@ -377,6 +379,7 @@ ControlResult ControlState::ApplySetPolicy(const command::SetPolicy& set, int64_
   audit.set_verb("policy apply");
   audit.set_reason(set.comment());
   audit.set_detail(format("version {}", version));
+  audit.set_objects(EncodeAuditObjects({{"policy", std::to_string(version)}}, FeatureLevel()));
   audit.set_stamped_us(set.stamped_us());
   AppendAudit(audit, index);
   return {ControlVerdict::kApplied, version, /*policy_changed=*/true};
@@ -431,20 +434,21 @@ AuditRow ControlState::RowOf(const command::Audit& audit, int64_t index) const {
   row.verb = text(audit.verb());
   row.reason = text(audit.reason());
   row.detail = text(audit.detail());
+  if (audit.objects().size() <= kAuditObjectsBytesMax) row.objects = audit.objects();
   return row;
 }
 
 void ControlState::PutAudit(AuditRow row) {
-  tables_.Put(NumberedKey(kAuditPrefix, row.number),
-              RowWriter()
-                  .Number(row.number)
-                  .Number(static_cast<uint64_t>(row.index))
-                  .Number(static_cast<uint64_t>(row.stamped_us))
-                  .Text(row.actor)
-                  .Text(row.verb)
-                  .Text(row.reason)
-                  .Text(row.detail)
-                  .row());
+  RowWriter out;
+  out.Number(row.number)
+      .Number(static_cast<uint64_t>(row.index))
+      .Number(static_cast<uint64_t>(row.stamped_us))
+      .Text(row.actor)
+      .Text(row.verb)
+      .Text(row.reason)
+      .Text(row.detail);
+  if (!row.objects.empty()) out.Text(row.objects);
+  tables_.Put(NumberedKey(kAuditPrefix, row.number), out.row());
   told_ = std::move(row);
 }
 

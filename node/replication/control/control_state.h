@@ -52,6 +52,7 @@ struct AuditRow {
   std::string verb;
   std::string reason;
   std::string detail;
+  std::string objects = {};  // As in command::Audit.
 };
 
 struct ControlResult {

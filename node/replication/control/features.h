@@ -48,6 +48,7 @@ enum class Feature : uint32_t {
   kWebhookOptions = 4,
 
   kAcmePreviousDirectory = 5,
+  kAuditObjects = 5,
   kDoubtfulRefusals = 5,
   kHostMassFailures = 5,  // Mass failures across domains and senders, and avoided hosts.
   kSetAsideEvents = 5,

@@ -109,7 +109,7 @@ absl::Status NodeHealth::Reason() const {
   HOLDFAST_RETURN_IF_ERROR(MayStamp());
   MutexLock lock(mutex_);
   if (problems_.contains(Problem::kNoSecretsKey)) {
-    return absl::UnavailableError("this node can't read the cluster's secrets; use another one");
+    return absl::UnavailableError("this node can't read the cluster's secrets");
   }
   if (!space_short_.empty()) return absl::ResourceExhaustedError(ToAbsl(space_short_));
   if (overloaded_.empty()) return absl::OkStatus();
@@ -130,9 +130,9 @@ absl::Status NodeHealth::MayAccept(uint64_t message_bytes) const {
     MutexLock lock(mutex_);
     if (!starting_why_.empty()) return absl::UnavailableError(ToAbsl(starting_why_));
   }
-  if (store_only()) return absl::UnavailableError("this node is store-only; use another one");
+  if (store_only()) return absl::UnavailableError("this node is store-only");
   if (draining_.load(std::memory_order_relaxed)) {
-    return absl::UnavailableError("this node is drained; use another one");
+    return absl::UnavailableError("this node is drained");
   }
   if (disk_.Room() < message_bytes) {
     return MakeStatus(absl::StatusCode::kResourceExhausted,

@@ -121,8 +121,7 @@ absl::Status Forming::OnSaid(NodeId peer, const peer_call::Forming& said) {
     return Refuse(
         format("node {} belongs to a cluster in which node {} took part with another data "
                "directory than this empty one. If that directory is lost, replace node {} with "
-               "`holdfast cluster replace`; if this is to be a new cluster, empty the "
-               "data directories of all nodes",
+               "`holdfast cluster replace`. A new cluster forms only from nodes that have no data",
                peer.value(), self_.value(), self_.value()));
   }
   if (nodes != nodes_ || said.queue_groups() != queue_groups_) {

@@ -165,6 +165,9 @@ absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
     case peer_call::Request::kForming:
       HOLDFAST_RETURN_IF_ERROR(CheckForming(request.forming()));
       return request;
+    case peer_call::Request::kAbsence:
+      if (request.absence().ByteSizeLong() > kAbsenceBytesMax) return Malformed("absence");
+      return request;
     case peer_call::Request::kHandOver:
       return request;
     case peer_call::Request::kJoin:

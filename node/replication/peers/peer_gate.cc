@@ -98,7 +98,13 @@ std::string PeerGate::Hello(NodeId peer) {
 absl::Status PeerGate::OnHello(NodeId peer, std::string_view bytes) {
   absl::StatusOr<peer_call::Hello> said = DecodeHello(bytes);
   HOLDFAST_RETURN_IF_ERROR(said.status());
-  HOLDFAST_RETURN_IF_ERROR(CheckHello(peer, *said));
+  if (absl::Status checked = CheckHello(peer, *said); !checked.ok()) {
+    peer_call::Absence refusal;
+    refusal.set_kind("node_refused");
+    refusal.set_text(std::string(Message(checked)));
+    NoteAbsence(peer, refusal);
+    return checked;
+  }
   NoteSpeaks(peer, {said->feature_level_min(), said->feature_level_max()});
   Promises promised;
   for (const peer_call::Acknowledged& one : said->acknowledged()) {
@@ -112,6 +118,16 @@ void PeerGate::NoteSpeaks(NodeId peer, LevelRange speaks) {
   MutexLock lock(mutex_);
   if (speaks_.size() >= kKnownNodesMax && !speaks_.contains(peer)) return;
   speaks_[peer] = speaks;
+}
+
+void PeerGate::NoteAbsence(NodeId peer, const peer_call::Absence& absence) {
+  MutexLock lock(mutex_);
+  if (absences_.size() < kKnownNodesMax || absences_.contains(peer)) absences_[peer] = absence;
+}
+
+std::map<NodeId, peer_call::Absence> PeerGate::Absences() {
+  MutexLock lock(mutex_);
+  return absences_;
 }
 
 uint32_t PeerGate::SpokenByAll(const std::vector<NodeId>& peers) {
@@ -259,10 +275,15 @@ void PeerGate::OnCall(NodeId peer, std::string request, raft::CallReply reply) {
     reply(decoded.status());
     return;
   }
+  if (decoded->has_absence()) {
+    NoteAbsence(peer, decoded->absence());
+    return reply(EncodeAnswer({}));
+  }
   std::shared_ptr<const CallServer> server;
   bool is_removed = false;
   {
     MutexLock lock(mutex_);
+    if (decoded->has_beat()) absences_.erase(peer);
     is_removed = !IsServedAfterRemoval(decoded->kind_case()) && is_removed_ && is_removed_(peer);
     const auto found = servers_.find(decoded->kind_case());
     if (found != servers_.end()) server = found->second;

@@ -94,6 +94,9 @@ class PeerGate final : public raft::PeerHandler {
                                                                std::string_view request) override;
   void OnCall(NodeId peer, std::string request, raft::CallReply reply) override;
 
+  // Why peers send no heartbeats, by their own report or by this gate's refusal.
+  std::map<NodeId, peer_call::Absence> Absences();
+
  private:
   using Promises = std::vector<raft::Acknowledgement>;
 
@@ -103,6 +106,7 @@ class PeerGate final : public raft::PeerHandler {
   // heard but can't hear holds everybody off.
   absl::Status CheckPeer(NodeId peer);
   void NoteSpeaks(NodeId peer, LevelRange speaks);
+  void NoteAbsence(NodeId peer, const peer_call::Absence& absence);
   // Of this node to `peer`, as it remembers them.
   absl::Status TakePromises(NodeId peer, const Promises& promised);
   absl::Status Greet(raft::GroupHost& host, NodeId peer, const Promises& promised);
@@ -121,6 +125,7 @@ class PeerGate final : public raft::PeerHandler {
   std::set<NodeId> removed_ ABSL_GUARDED_BY(mutex_);
   std::function<bool(NodeId)> is_removed_ ABSL_GUARDED_BY(mutex_);
   std::map<NodeId, LevelRange> speaks_ ABSL_GUARDED_BY(mutex_);
+  std::map<NodeId, peer_call::Absence> absences_ ABSL_GUARDED_BY(mutex_);
   // Who spoke before Open(), and what they said: a store that is not in use promises nothing more.
   std::set<NodeId> greeted_ ABSL_GUARDED_BY(mutex_);
   raft::AckMemory told_;  // By peer. Written under mutex_.

@@ -285,8 +285,10 @@ absl::Status PeerRoom::Start(bool formed) {
     *bytes = ScaledBudget(settings_, *bytes, 2 * options.message_bytes_max);
   }
   cluster_id_ = options.cluster_id;
-  HOLDFAST_RETURN_IF_ERROR(LoadRecord(formed));
-  gate_.Serve(peer_call::Request::kForming, [this](NodeId, peer_call::Request, auto reply) {
+  // If this fails, the transport starts all the same, for SendAbsence().
+  absl::Status loaded = LoadRecord(formed);
+  gate_.Serve(peer_call::Request::kForming, [this, loaded](NodeId, peer_call::Request, auto reply) {
+    if (!loaded.ok()) return reply(loaded);
     peer_call::Answer answer;
     *answer.mutable_forming() = SayForming();
     reply(std::move(answer));
@@ -302,7 +304,26 @@ absl::Status PeerRoom::Start(bool formed) {
       raft::GrpcTransport::Start(options, gate_);
   if (!transport.ok()) return Annotate(transport.status(), "cluster.address");
   transport_ = *std::move(transport);
-  return absl::OkStatus();
+  return loaded;
+}
+
+bool PeerRoom::SendAbsence(peer_call::Absence absence) {
+  if (transport_ == nullptr) return true;
+  const std::vector<NodeId> others = peers();
+  if (clock_.SinceBoot() >= next_absence_) {
+    next_absence_ = clock_.SinceBoot() + kFormingPause;
+    peer_call::Request request;
+    *request.mutable_absence() = std::move(absence);
+    const std::string bytes = EncodeRequest(std::move(request));
+    for (const NodeId peer : others) {
+      transport_->Call(peer, bytes, kBeatTimeout, [this, peer](const auto& answer) {
+        MutexLock lock(mutex_);
+        if (answer.ok() || absl::IsUnimplemented(answer.status())) told_absence_.insert(peer);
+      });
+    }
+  }
+  MutexLock lock(mutex_);
+  return told_absence_.size() >= others.size();
 }
 
 absl::Status PeerRoom::FormingRound() {
@@ -322,7 +343,10 @@ absl::Status PeerRoom::FormingRound() {
   for (const auto& [peer, answer] : round->Wait()) {
     if (!answer.ok()) continue;  // Asked again in the next round.
     MutexLock lock(mutex_);
-    HOLDFAST_RETURN_IF_ERROR(forming_->OnSaid(peer, answer->forming()));
+    absl::Status agreed = forming_->OnSaid(peer, answer->forming());
+    if (agreed.ok()) continue;
+    // Between two new nodes, only the node files can be at fault.
+    return answer->forming().formed() ? agreed : absl::InvalidArgumentError(agreed.message());
   }
   return absl::OkStatus();
 }

@@ -23,6 +23,7 @@
 #include <string>
 #include <vector>
 
+#include <set>
 #include "base/clock.h"
 #include "base/context.h"
 #include "base/status.h"
@@ -73,6 +74,9 @@ class PeerRoom final : public Peers {
   void OnRemoved(std::function<void()> tell) { tell_removed_ = std::move(tell); }
   // There is a store. Written down where a lost store is noticed at the next start.
   absl::Status SetFormed();
+  // Before Open(), and also after a Start() that has refused the data directory. It does not wait,
+  // and limits its own rate. Returns whether all peers have answered such a message.
+  bool SendAbsence(peer_call::Absence absence);
 
   // Messages go to the host, and peers are told `make_beat` once a second.
   void Open(raft::GroupHost& host, std::function<peer_call::Beat()> make_beat);
@@ -134,6 +138,8 @@ class PeerRoom final : public Peers {
   mutable Mutex mutex_;
   PeerBook book_ ABSL_GUARDED_BY(mutex_);
   absl::Duration refused_as_duplicate_ ABSL_GUARDED_BY(mutex_) = -absl::InfiniteDuration();
+  std::set<NodeId> told_absence_ ABSL_GUARDED_BY(mutex_);
+  absl::Duration next_absence_ = -absl::InfiniteDuration();
   std::atomic<bool> opened_{false};
   std::atomic<bool> told_{false};  // The book has somebody more: Tick() connects to it.
   std::unique_ptr<Forming> forming_ ABSL_GUARDED_BY(mutex_);

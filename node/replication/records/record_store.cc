@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "node/replication/groups/propose_and_wait.h"
 #include "node/replication/records/peer_keys.h"
+#include "node/replication/records/record_changes.h"
 #include "proto/command.pb.h"
 #include "proto/record.pb.h"
 
@@ -38,6 +39,18 @@ std::string NewestSealed(const RecordSnapshot& records) {
     sealed = std::move(found);
   }
   return sealed;
+}
+
+// `row` is null for a new record.
+AuditObject ObjectOfEdit(const RecordEdit& edit, const RecordRow* row, SecretKeys& keys) {
+  AuditObject object{edit.kind, edit.name, edit.remove};
+  CompareRecords(row == nullptr ? "" : RecordStore::OpenPart(*row), edit.remove ? "" : edit.open,
+                 &object);
+  const bool had_secret = row != nullptr && RecordStore::HasSecret(*row);
+  const bool has_secret = !edit.remove && !edit.secret.empty();
+  if (!had_secret || !has_secret || RecordStore::Secret(*row, keys).value_or("") != edit.secret)
+    object.Compare("secret", had_secret ? "(old value)" : "", has_secret ? "(new value)" : "");
+  return object;
 }
 
 }  // namespace
@@ -74,8 +87,12 @@ absl::Status RecordStore::Change(const std::vector<RecordEdit>& edits, const Cha
   command::Command command;
   command::SetRecords& set = *command.mutable_set_records();
   size_t added = 0;
+  std::vector<AuditObject> objects;
   bool is_key_checked = false;
   for (const RecordEdit& edit : edits) {
+    // The salts of SMTP AUTH come with the first user, and are no object of an operator.
+    if (note.verb != kUpkeepVerb && edit.kind != "login")
+      objects.push_back(ObjectOfEdit(edit, before->Find(edit.kind, edit.name), parts_.keys));
     command::RecordChange& change = *set.add_changes();
     change.set_kind(edit.kind);
     change.set_name(edit.name);
@@ -111,6 +128,7 @@ absl::Status RecordStore::Change(const std::vector<RecordEdit>& edits, const Cha
   set.set_verb(note.verb);
   set.set_reason(note.reason);
   set.set_detail(note.detail);
+  set.set_objects(EncodeAuditObjects(objects, parts_.level.agreed()));
   set.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   if (set.ByteSizeLong() > kChangeBytesMax) {
     return absl::InvalidArgumentError("the change is too large: split it into several");

@@ -22,6 +22,8 @@
 #include <utility>
 #include <vector>
 
+#include "node/replication/control/audit.h"
+
 namespace holdfast::command {
 class ChangeTables;
 }
@@ -47,6 +49,7 @@ struct TableAudit {
   std::string verb;
   std::string reason;
   std::string detail;
+  std::vector<AuditObject> objects = {};
 };
 
 class TableBatch {

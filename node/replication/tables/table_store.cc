@@ -54,6 +54,7 @@ struct TableStore::Impl {
       line.set_verb(audit->verb);
       line.set_reason(audit->reason);
       line.set_detail(audit->detail);
+      line.set_objects(EncodeAuditObjects(audit->objects, parts.level.agreed()));
       line.set_stamped_us(absl::ToUnixMicros(parts.clock.Now()));
     }
     command::Command command;

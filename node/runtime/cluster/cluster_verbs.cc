@@ -35,6 +35,7 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
   facts.own = parts_.cluster.MakeBeat();
   facts.own.set_admin_port(parts_.admin_port);
   facts.heard = parts_.room.beats().All();
+  facts.absences = parts_.room.gate().Absences();
   facts.groups = parts_.groups.Statuses();
   absl::Status read;
   facts.messages_in = [this, &read](GroupId group) -> uint64_t {

@@ -107,6 +107,16 @@ void FillNode(const ClusterFacts& facts, NodeId id, admin::ClusterNode* node) {
   node->clear_warnings();
 }
 
+void ExplainSilence(const peer_call::Absence& absence, admin::ClusterNode* node) {
+  auto& problems = *node->mutable_problems();
+  const auto same = std::find_if(problems.begin(), problems.end(),
+                                 [&](const auto& one) { return one.kind() == absence.kind(); });
+  admin::NodeProblem& problem = same == problems.end() ? *problems.Add() : *same;
+  problem.set_kind(absence.kind());
+  problem.set_text(absence.text());
+  node->set_not_ready_reason(absence.text());
+}
+
 // What the group's leader said last; null: not heard from lately.
 const peer_call::LedGroup* LedBy(const ClusterFacts& facts, NodeId leader, GroupId group) {
   const peer_call::Beat* beat = nullptr;
@@ -136,6 +146,8 @@ void FillClusterStatus(const ClusterFacts& facts, admin::ClusterStatusResponse* 
   for (const NodeId id : facts.nodes) {
     admin::ClusterNode& node = *response->add_nodes();
     FillNode(facts, id, &node);
+    if (node.state() == admin::SILENT && facts.absences.contains(id))
+      ExplainSilence(facts.absences.at(id), &node);
     node.set_stalled(stalled.contains(id));
     for (const NodeId other : DivergedFrom(id, facts.nodes, beats)) {
       node.add_diverged_node_ids(other.value());

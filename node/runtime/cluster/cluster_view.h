@@ -26,6 +26,7 @@ struct ClusterFacts {
   std::function<std::string(NodeId)> address_of;
   peer_call::Beat own;
   std::map<NodeId, HeardBeat> heard;
+  std::map<NodeId, peer_call::Absence> absences;
   std::vector<raft::GroupStatus> groups;
   std::function<uint64_t(GroupId)> messages_in;
   std::function<uint32_t(GroupId)> state_version_in;

@@ -4,8 +4,10 @@
 #include <string>
 #include <utility>
 
+#include <fmt/ranges.h>
 #include "base/check.h"
 #include "base/log.h"
+#include "node/common/audit_text.h"
 #include "node/config/config_reader.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/control/pauses.h"
@@ -61,13 +63,16 @@ class BatchTables final : public ControlTables {
 // On each node, so that none need live for the collector to have it: `line` is the same on all of
 // them, and of one that is told again.
 void LogAudit(const AuditRow& row) {
+  admin::AuditObjects objects;
+  if (!objects.ParseFromString(row.objects)) objects.Clear();
   Log(LogLevel::kInfo, "audit",
       {{"line", row.number},
        {"actor", SaidActor(row.actor)},
        {"caller", CallerOf(row.actor)},
        {"verb", row.verb},
        {"detail", row.detail},
-       {"reason", row.reason}});
+       {"reason", row.reason},
+       {"changes", format("{}", fmt::join(AuditChangeLines(objects), "; "))}});
 }
 
 absl::Status StatusOfVerdict(const ControlResult& result) {

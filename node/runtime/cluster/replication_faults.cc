@@ -88,10 +88,10 @@ ReplicationFaults FindReplicationFaults(NodeId self, const std::vector<NodeId>& 
     faults.refusal = format("no quorum: the history of this node differs from that of node {}",
                             faults.diverged.begin()->first.value());
   } else if (own.resigned) {
-    faults.refusal = "this node cannot commit mail; use another one";
+    faults.refusal = "this node cannot commit mail";
   } else if (std::ranges::none_of(groups, &raft::GroupStatus::leading) &&
              AllLeadersReportStall(self, others)) {
-    faults.refusal = "replication to this node is stalled; use another one";
+    faults.refusal = "replication to this node is stalled";
   }
   return faults;
 }

@@ -33,7 +33,7 @@ TEST_F(ReplicationFaultsTest, AFollowerRefusesMailOnlyIfAllReadyLeadersReportIts
   ReportStall(second_);
   EXPECT_EQ(Find().refusal, "");
   ReportStall(third_);
-  EXPECT_EQ(Find().refusal, "replication to this node is stalled; use another one");
+  EXPECT_EQ(Find().refusal, "replication to this node is stalled");
   second_.set_ready(false);
   third_.set_ready(false);
   EXPECT_EQ(Find().refusal, "");

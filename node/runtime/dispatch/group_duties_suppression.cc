@@ -54,6 +54,7 @@ Receiver ReceiverOfTask(const AttemptTask& task, const NextHops& next_hops) {
 // cause refusals of incoming mail and of DSNs.
 bool CountsAgainstHost(const AttemptTask& task, const smtp::RecipientOutcome& said) {
   return task.vouched == MailTrust::kUs && !task.mailer.sender.empty() &&
+         said.phase >= smtp::Phase::kRcpt &&
          (IsUnrecognized(said) || said.answer.meaning.cause == smtp::ReplyCause::kNoSuchRecipient);
 }
 

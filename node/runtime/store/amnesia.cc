@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include <cstdio>
 #include "base/check.h"
 #include "base/log.h"
 #include "base/shell_word.h"
@@ -11,6 +12,7 @@ namespace holdfast::node {
 namespace {
 
 std::string MarkFile(const std::string& data_dir) { return data_dir + "/amnesiac"; }
+std::string DamageFile(const std::string& data_dir) { return data_dir + "/damaged"; }
 
 }  // namespace
 
@@ -28,7 +30,8 @@ absl::Status WithAdvice(const absl::Status& lost, const std::string& data_dir) {
       lost.code(),
       "{}: this store has lost data that the node had acknowledged, so the node must not vote or "
       "acknowledge writes: {}. Move the directory aside; in a cluster, replace the node under a "
-      "new id: `holdfast cluster join --replaces` (docs/runbooks/amnesia.md)",
+      "new id: `holdfast cluster replace`, or `holdfast cluster join --replaces` "
+      "(docs/runbooks/amnesia.md)",
       data_dir, Message(lost));
 }
 
@@ -37,6 +40,19 @@ absl::Status CheckNoAmnesia(const std::string& data_dir) {
                             ReadSmallFile(MarkFile(data_dir)));
   if (!found) return absl::OkStatus();
   return WithAdvice(absl::DataLossError(*found), data_dir);
+}
+
+void RecordDamage(const std::string& data_dir, const std::string& finding) {
+  WriteDurably(DamageFile(data_dir), finding).IgnoreError();  // The log has it too.
+}
+
+absl::Status TakeRecordedDamage(const std::string& data_dir) {
+  const std::optional<std::string> found =
+      ReadSmallFile(DamageFile(data_dir)).value_or(std::nullopt);
+  if (!found) return absl::OkStatus();
+  (void)std::remove(DamageFile(data_dir).c_str());
+  return MakeStatus(absl::StatusCode::kDataLoss, "the store is damaged: {}. {}", *found,
+                    DamageAdvice(data_dir));
 }
 
 void EndForAmnesia(const std::string& data_dir, const absl::Status& lost) {

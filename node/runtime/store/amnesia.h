@@ -23,4 +23,9 @@ absl::Status CheckNoAmnesia(const std::string& data_dir);
 // Writes the finding down and ends the process with exit code 1.
 [[noreturn]] void EndForAmnesia(const std::string& data_dir, const absl::Status& lost);
 
+// For a node that ends because of a damaged file, which its next start may not read at once.
+void RecordDamage(const std::string& data_dir, const std::string& finding);
+// kDataLoss if the last process has recorded damage. Removes the record.
+absl::Status TakeRecordedDamage(const std::string& data_dir);
+
 }  // namespace holdfast::node

@@ -81,11 +81,12 @@ raft::StoreOptions NodeStoreOptions(const NodeSettings& settings, const Clock& c
   options.background_jobs_max = static_cast<int>(settings.storage.background_threads);
   options.clock = &clock;
   options.fatal = [may_restart = MayBindAgain(settings), notes = AttemptNotesPath(settings),
-                   advice = DamageAdvice(settings.data_dir)](const std::string& why,
-                                                             bool no_space) {
+                   data_dir = settings.data_dir](const std::string& why, bool no_space) {
     const bool damaged = raft::ReportsDamage(why);
     if (no_space || damaged) AttemptNotes::Excuse(notes);
-    EndWithStore(damaged ? format("{}. {}", why, advice) : why, no_space && may_restart);
+    if (damaged) RecordDamage(data_dir, why);
+    EndWithStore(damaged ? format("{}. {}", why, DamageAdvice(data_dir)) : why,
+                 no_space && may_restart);
   };
   return options;
 }

@@ -15,6 +15,7 @@
 #include <memory>
 
 #include "base/clock.h"
+#include "base/shell_word.h"
 #include "base/text.h"
 #include "ops/cli/setup/certificates.h"
 #include "raft/transport/peer_address.h"
@@ -141,6 +142,21 @@ std::string DiagnoseConnection(const std::string& address, const admin::AdminBun
   SSL_set_fd(tls, *stream);
   const std::string problem = HandshakeProblem(tls, parsed->host, credentials.certificate());
   return problem.empty() ? "no gRPC connection could be made" : "TLS failed: " + problem;
+}
+
+std::string ExpiryWarning(const admin::AdminBundle& credentials, const std::string& context) {
+  const admin::Certificate own = FirstCertificate(credentials.certificate());
+  const absl::Time end = absl::FromUnixSeconds(own.not_after().seconds());
+  const absl::Duration left = end - SystemClock().Now();
+  if (own.role().empty() || left < absl::ZeroDuration() || left > absl::Hours(30 * 24)) return "";
+  return format(
+      "warning: your certificate expires at {0}; to renew it, run `holdfast cert admin --ca "
+      "CA_DIRECTORY --name {1} --role {2} --admin-address {3} --force`, and then `holdfast context "
+      "add {4} --bundle {1}.bundle --force`\n",
+      absl::FormatTime("%Y-%m-%d %H:%M UTC", end, absl::UTCTimeZone()), ShellWord(own.name()),
+      ShellWord(own.role()),
+      credentials.addresses().empty() ? "HOST" : ShellWord(credentials.addresses(0)),
+      context.empty() ? "NAME" : ShellWord(context));
 }
 
 }  // namespace holdfast::cli

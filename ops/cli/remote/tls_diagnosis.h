@@ -13,4 +13,7 @@ namespace holdfast::cli {
 // The cause and, where there is one, the remedy.
 std::string DiagnoseConnection(const std::string& address, const admin::AdminBundle& credentials);
 
+// A line if the administrator's certificate expires within 30 days; otherwise empty.
+std::string ExpiryWarning(const admin::AdminBundle& credentials, const std::string& context);
+
 }  // namespace holdfast::cli

@@ -117,7 +117,7 @@ export const stories = {
     await user.open("destinations?name=followed.example");
     await user.click("Test route");
     await user.click("Test");
-    await user.sees("The route works");
+    await user.sees("connected; no recipient was tried");
     await user.click("Done");
     await user.click("Follow SMTP");
     await user.click("Follow");

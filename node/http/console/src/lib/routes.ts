@@ -44,5 +44,5 @@ export const to = {
   webhook: (name: string) => href("webhooks", { name }),
   node: (node: number | bigint) => href("cluster", { node }),
   policyVersion: (version: number | bigint) => href("policy", { tab: "history", version }),
-  audit: () => href("audit"),
+  audit: (object?: string) => href("audit", { object }),
 };

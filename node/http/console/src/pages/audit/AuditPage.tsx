@@ -16,7 +16,7 @@ import {
   TextLink,
   Time,
 } from "@/ui";
-import { subjectOf } from "./subject";
+import { changesText, Detail } from "./Detail";
 
 const { auditList } = Audit.method;
 const PERIODS = { "1d": "Day", "7d": "Week", "30d": "30 days", "": "All" };
@@ -31,18 +31,7 @@ function actorOf({ actor, uid, uidName }: AuditLine): string {
     : `${actor} (as ${uidName || uid})`;
 }
 
-function Detail({ line: { verb, detail } }: { line: AuditLine }) {
-  const subject = detail && subjectOf(verb, detail);
-  return subject ? (
-    <a href={subject}>
-      <Text>{detail}</Text>
-    </a>
-  ) : (
-    <Text>{detail}</Text>
-  );
-}
-
-const COLUMNS: Column<AuditLine>[] = [
+const columnsFor = (object: string): Column<AuditLine>[] => [
   { title: "Time", cell: ({ time }) => <Time at={time} full /> },
   {
     title: "Who",
@@ -56,14 +45,14 @@ const COLUMNS: Column<AuditLine>[] = [
       </TextLink>
     ),
   },
-  { title: "Detail", kind: "wrap", cell: (line) => <Detail line={line} /> },
+  { title: "Detail", kind: "wrap", cell: (line) => <Detail line={line} wanted={object} /> },
   { title: "Reason", kind: "wrap", cell: ({ reason }) => reason && <Text>{reason}</Text> },
 ];
 
 export default function AuditPage() {
-  const { actor, verb, since = "" } = useParams();
+  const { actor, verb, object = "", since = "" } = useParams();
   const days = /^(\d{1,5})d$/.exec(since)?.[1] ?? 0;
-  const filter = { actor, verb, sinceSeconds: BigInt(days) * 86_400n };
+  const filter = { actor, verb, object, sinceSeconds: BigInt(days) * 86_400n };
   const log = usePages(
     auditList,
     { ...filter, linesMax: 100 },
@@ -79,6 +68,7 @@ export default function AuditPage() {
         one.verb,
         one.detail,
         one.reason,
+        changesText(one),
       ]);
     }
   }
@@ -89,7 +79,7 @@ export default function AuditPage() {
       actions={
         <ExportButton
           file="audit.csv"
-          header={["line", "time", "actor", "command", "detail", "reason"]}
+          header={["line", "time", "actor", "command", "detail", "reason", "changes"]}
           pages={exported}
         />
       }
@@ -107,6 +97,12 @@ export default function AuditPage() {
           value={verb}
           onSearch={(verb) => navigate(here({ verb }))}
         />
+        <SearchBox
+          label="Object"
+          placeholder="Object, such as a user or domain"
+          value={object}
+          onSearch={(object) => navigate(here({ object }))}
+        />
         <Segments
           label="Period"
           options={PERIODS}
@@ -122,7 +118,7 @@ export default function AuditPage() {
             rows={lines}
             rowKey={({ line }) => String(line)}
             more={log.more}
-            columns={COLUMNS}
+            columns={columnsFor(object)}
             empty={
               <Empty title="No entry matches" icon={ScrollText}>
                 Names and commands must be whole words. <a href={to.audit()}>Show all entries</a>

@@ -66,10 +66,7 @@ const COLUMNS: Column<KeptCopy>[] = [
   {
     title: "Reason",
     kind: "grow",
-    cell: (copy) =>
-      copy.redirectedTo
-        ? `Delivered to ${copy.redirectedTo} instead`
-        : copy.reason.replace(`<${copy.recipient}>: `, ""),
+    cell: (copy) => (copy.redirectedTo ? `Delivered to ${copy.redirectedTo} instead` : copy.reason),
   },
   {
     title: "Sender told",

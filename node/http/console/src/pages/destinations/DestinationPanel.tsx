@@ -21,7 +21,7 @@ import {
 } from "@/ui";
 import { QueueButton } from "../queue/QueueButton";
 import { lastHour, useDestinations } from "./Domains";
-import { Explanation } from "./Explanation";
+import { Advice, Explanation } from "./Explanation";
 import { FollowDialog } from "./FollowDialog";
 import { PauseButton, ResumeButton } from "./pauses";
 
@@ -33,8 +33,12 @@ function RouteTestResult({ ok, nodeId, route, steps }: RouteTestResponse) {
   return (
     <>
       <Notice
-        tone={ok ? "well" : "trouble"}
-        title={`The route ${ok ? "works" : "fails"} from node ${nodeId}.`}
+        tone={ok ? "info" : "trouble"}
+        title={
+          ok
+            ? `Node ${nodeId} connected; no recipient was tried.`
+            : `The route fails from node ${nodeId}.`
+        }
       >
         <Text>{route}</Text>
       </Notice>
@@ -61,12 +65,12 @@ function RouteFacts({ destination }: { destination: string }) {
         const about = (topic: string) =>
           lines
             .filter((line) => line.topic === topic)
-            .map(({ text, advice }) => (
-              <div key={text}>
-                <Explanation>{text}</Explanation>
-                {advice && (
+            .map((line) => (
+              <div key={line.text}>
+                <Explanation line={line} />
+                {line.advice && (
                   <p className="soft">
-                    <Explanation>{advice}</Explanation>
+                    <Advice>{line.advice}</Advice>
                   </p>
                 )}
               </div>

@@ -1,18 +1,26 @@
+import type { ExplainLine } from "@proto/explain_pb";
 import { Text, Time } from "@/ui";
 
-const COMMAND_OR_TIME = /(`[^`]+`|\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)/;
+/** The text may quote another server, so it is shown as it is. */
+export const Explanation = ({ line: { text, until } }: { line: ExplainLine }) => (
+  <>
+    <Text>{text}</Text>
+    {until && (
+      <>
+        {" "}
+        (<Time at={until} />)
+      </>
+    )}
+  </>
+);
 
-/** A node's sentence, with its commands as code and its times in the chosen zone. */
-export function Explanation({ children }: { children: string }) {
-  return [...children.split(COMMAND_OR_TIME).entries()].map(([position, part]) => {
-    const isMatch = position % 2 === 1;
-    if (isMatch && part.startsWith("`"))
-      return (
-        <Text key={position} mono>
-          {part.slice(1, -1)}
+/** Advice is the node's own text, which marks code with backticks. */
+export const Advice = ({ children }: { children: string }) =>
+  [...children.split("`").entries()].map(
+    ([position, part]) =>
+      part && (
+        <Text key={position} mono={position % 2 === 1}>
+          {part}
         </Text>
-      );
-    if (isMatch && Date.parse(part)) return <Time key={position} at={Date.parse(part)} />;
-    return <Text key={position}>{part}</Text>;
-  });
-}
+      ),
+  );

@@ -90,6 +90,9 @@ export function DomainPage({ name }: { name: string }) {
       actions={
         state && (
           <>
+            <a className="button" href={to.audit(domain)}>
+              Changes
+            </a>
             <EditDomain settings={state.settings} />
             <RemoveDomain domain={domain} state={state} />
           </>

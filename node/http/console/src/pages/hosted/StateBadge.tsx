@@ -5,11 +5,12 @@ import { Badge, type Tone } from "@/ui";
 const TONES: Record<string, Tone> = { up: "well", returning: "info" };
 
 export function StateBadge({
-  of: { primaryState, overQuota, pausedReason },
+  of: { primaryState, primaryNotReached, overQuota, pausedReason },
 }: {
   of: HostedDomainState;
 }) {
-  const state = pausedReason ? "paused" : primaryState || "unknown";
+  const known = primaryNotReached ? "not contacted yet" : primaryState || "unknown";
+  const state = pausedReason ? "paused" : known;
   return (
     <>
       <Badge tone={TONES[state] ?? "attention"}>{label(state)}</Badge>{" "}

@@ -1,8 +1,9 @@
 import { Explain } from "@proto/explain_pb";
 import type { MailEvent } from "@proto/history_pb";
 import { useRead } from "@/api";
-import { href, label, shortTime, to, useZone } from "@/lib";
+import { href, label, to } from "@/lib";
 import { Facts, Incomplete, Text } from "@/ui";
+import { Advice, Explanation } from "../destinations/Explanation";
 import { hostOf, replyOf } from "./outcomes";
 
 /** By MailEvent.bounce_class. */
@@ -34,7 +35,10 @@ export function ReplyCause({ event }: { event: MailEvent }) {
   const waits = event.type === "deferred" && "Delivery is retried until the message expires.";
   return (
     <Facts
-      items={{ Cause: cause ?? named, "What to do": prose(data?.advice ?? "") || remedy || waits }}
+      items={{
+        Cause: cause ?? named,
+        "What to do": data?.advice ? <Advice>{data.advice}</Advice> : remedy || waits,
+      }}
     />
   );
 }
@@ -43,7 +47,7 @@ function rejectionRemedy({
   type,
   code,
   enhanced,
-  text,
+  command,
   user,
   recipients: [first = ""],
 }: MailEvent) {
@@ -57,7 +61,7 @@ function rejectionRemedy({
     );
   }
   if (code === 0)
-    return "TLS failed before the client sent any mail. Check its port, its TLS mode, and the certificates that it trusts.";
+    return "The session failed before any mail was sent. Check the client's port, its TLS mode, its login, and the certificates that it trusts.";
   if (code < 500)
     return "A mail server tries again by itself. Look for a later attempt by this sender.";
   if (enhanced === "5.1.1") {
@@ -69,11 +73,12 @@ function rejectionRemedy({
       </>
     );
   }
-  if (code === 530 || /relay/i.test(text)) {
+  if (code === 530 || (command === "RCPT" && enhanced === "5.7.1")) {
     return (
       <>
-        The client must log in as <a href={href("senders")}>a sender</a>, or the recipient's domain
-        must be <a href={href("hosted")}>hosted here</a>.
+        Correct what the reply names. To relay, the client must log in as{" "}
+        <a href={href("senders")}>a sender</a>, or the recipient's domain must be{" "}
+        <a href={href("hosted")}>hosted here</a>.
       </>
     );
   }
@@ -84,24 +89,8 @@ export const RejectionCause = ({ event }: { event: MailEvent }) => (
   <Facts items={{ "What to do": rejectionRemedy(event) }} />
 );
 
-/** The node writes times in UTC, and commands between backticks. */
-function prose(text: string) {
-  const local = text.replace(/\d{4}-\d\d-\d\dT[\d:]{8}Z/g, (time) =>
-    Date.parse(time) ? shortTime(Date.parse(time)) : time,
-  );
-  return (
-    local &&
-    [...local.matchAll(/`([^`]+)`|`?[^`]+/g)].map(({ 0: plain, 1: command, index }) => (
-      <Text key={index} mono={Boolean(command)}>
-        {command ?? plain}
-      </Text>
-    ))
-  );
-}
-
 /** What delays a queued message now. */
 export function WhyWaiting({ id }: { id: string }) {
-  useZone();
   const { data } = useRead(Explain.method.queueWhy, { queueId: id }, { every: 15_000 });
   return (
     <>
@@ -118,12 +107,15 @@ export function WhyWaiting({ id }: { id: string }) {
                 <Text>{destination}</Text>
               </a>
             </h3>
-            {telling.map(({ topic, text, advice }) => (
+            {telling.map((line) => (
               <Facts
-                key={topic + text}
+                key={line.topic + line.text}
                 items={{
-                  [label(topic)]: prose(text),
-                  "What to do": !advice.includes("holdfast queue retry") && prose(advice),
+                  [label(line.topic)]: <Explanation line={line} />,
+                  // The panel has a button for an earlier attempt.
+                  "What to do": !(line.topic === "now" && line.until) && line.advice && (
+                    <Advice>{line.advice}</Advice>
+                  ),
                 }}
               />
             ))}

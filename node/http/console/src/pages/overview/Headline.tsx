@@ -7,10 +7,8 @@ export function Headline({
 }: {
   overview: OverviewResponse;
 }) {
-  const [first = "", ...rest] = headline.split(/(?<=\.) /);
   return (
-    <Notice tone={toneOf(mood)} title={<Text>{first}</Text>}>
-      <Text>{rest.join(" ")}</Text>
+    <Notice tone={toneOf(mood)} title={<Text>{headline}</Text>}>
       {queueAsOf && ` The queue figures are from ${fullTime(queueAsOf).slice(11, 16)}.`}
     </Notice>
   );

@@ -119,6 +119,9 @@ export function UserPage({ name }: { name: string }) {
           <a className="button" href={to.queue({ user: name })}>
             Queued mail
           </a>
+          <a className="button" href={to.audit(name)}>
+            Changes
+          </a>
           <a className="button" href={href("statistics", { by: "user", name })}>
             Statistics
           </a>

@@ -38,6 +38,9 @@ export function DomainPage({ domain }: { domain: string }) {
           <a className="button" href={to.search({ from: `@${domain}` })}>
             Show its mail
           </a>
+          <a className="button" href={to.audit(domain)}>
+            Changes
+          </a>
           <Button
             icon={Download}
             disabled={zone.size === 0}

@@ -19,7 +19,7 @@ export function LiftButton({ entry }: { entry: SuppressionEntry }) {
       label="Lift"
       title={`Lift the suppression of ${address}`}
       method={suppressionRemove}
-      fields={{ reason: REASON }}
+      fields={{ reason: { ...REASON, required: isOptOut(cause) } }}
       command={({ reason }) =>
         holdfast("suppression remove", [address], { ...scope, stream, cause, note: reason })
       }

@@ -59,6 +59,7 @@ function WebhookPanel({ webhook }: { webhook: Webhook }) {
       <Facts
         items={{
           URL: settings?.url,
+          Changes: <a href={href("audit", { object: webhook.name })}>Show who changed it</a>,
           Format: FORMATS[settings?.format || "standard"],
           Events: eventsOf(webhook),
           Sender: settings?.user ? <SenderLink name={settings.user} /> : "All",

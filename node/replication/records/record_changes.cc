@@ -1,0 +1,151 @@
+#include "node/replication/records/record_changes.h"
+
+#include <absl/time/time.h>
+#include <fmt/ranges.h>
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/message.h>
+#include <google/protobuf/text_format.h>
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <vector>
+
+#include "base/text.h"
+#include "proto/access.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+using RecordField = google::protobuf::FieldDescriptor;
+using FieldValues = std::map<std::string, std::vector<std::string>>;
+
+constexpr std::pair<std::string_view, const char*> kAuditedRecordTypes[] = {
+    {"account", "holdfast.record.Account"},     {"acme", "holdfast.record.AcmeAccount"},
+    {"apikey", "holdfast.record.ApiKey"},       {"certificate", "holdfast.record.Certificate"},
+    {"dkim", "holdfast.record.DkimKey"},        {"pause", "holdfast.record.Pause"},
+    {"secret", "holdfast.record.Secret"},       {"user", "holdfast.record.User"},
+    {"webhook", "holdfast.admin.WebhookRecord"}};
+// Bookkeeping, and key material that is public but long.
+constexpr std::string_view kUnauditedFields[] = {
+    "added_us", "chain",      "created_us", "earlier",    "epoch", "from_us",    "nanos",
+    "own_ids",  "public_key", "since_us",   "stopped_us", "test",  "thumbprint", "user_added_us"};
+// Of longer lists, only the values that differ are shown.
+constexpr size_t kWholeListMax = 5;
+
+std::string RecordTimeText(absl::Time time) {
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", time, absl::UTCTimeZone());
+}
+
+// `index` is -1 unless the field is repeated.
+std::string FieldText(const google::protobuf::Message& message, const RecordField& field,
+                      int index) {
+  const google::protobuf::Reflection& values = *message.GetReflection();
+  if (field.type() == RecordField::TYPE_STRING) {
+    return index < 0 ? values.GetString(message, &field)
+                     : values.GetRepeatedString(message, &field, index);
+  }
+  if (index < 0 && field.type() == RecordField::TYPE_INT64) {
+    const int64_t number = values.GetInt64(message, &field);
+    if (field.name().ends_with("_per_us")) return absl::FormatDuration(absl::Microseconds(number));
+    if (field.name().ends_with("_us")) return RecordTimeText(absl::FromUnixMicros(number));
+    if (field.name() == "seconds") return RecordTimeText(absl::FromUnixSeconds(number));
+  }
+  if (field.full_name() == "holdfast.record.Account.role")
+    return admin::AccessRole_Name(values.GetInt32(message, &field));
+  std::string text;
+  google::protobuf::TextFormat::PrintFieldValueToString(message, &field, index, &text);
+  return text;
+}
+
+// `path` names `message` within the record.
+// NOLINTNEXTLINE(misc-no-recursion): no record type contains itself.
+void CollectFields(const google::protobuf::Message& message, const std::string& path,
+                   FieldValues* all) {
+  const google::protobuf::Reflection& values = *message.GetReflection();
+  std::vector<const RecordField*> fields;
+  values.ListFields(message, &fields);
+  for (const RecordField* field : fields) {
+    std::string_view own = field->name();
+    if (field->type() == RecordField::TYPE_BYTES || std::ranges::count(kUnauditedFields, own) > 0)
+      continue;
+    if (own.ends_with("_us")) own.remove_suffix(3);
+    const bool is_wrapper = own == "settings" || own == "seconds";
+    const std::string name =
+        is_wrapper ? path : format("{}{}{}", path, path.empty() ? "" : ".", own);
+    const int end = field->is_repeated() ? values.FieldSize(message, field) : 0;
+    for (int i = field->is_repeated() ? 0 : -1; i < end; ++i) {
+      if (field->type() != RecordField::TYPE_MESSAGE) {
+        (*all)[name].push_back(FieldText(message, *field, i));
+      } else {
+        CollectFields(i < 0 ? values.GetMessage(message, field)
+                            : values.GetRepeatedMessage(message, field, i),
+                      name, all);
+      }
+    }
+  }
+}
+
+FieldValues FieldsOfRecord(std::string_view kind, const std::string& bytes) {
+  FieldValues all;
+  for (const auto& [known, type_name] : kAuditedRecordTypes) {
+    if (known != kind) continue;
+    // Null in a program that has no code for this kind.
+    const auto* const type =
+        google::protobuf::DescriptorPool::generated_pool()->FindMessageTypeByName(type_name);
+    if (type == nullptr) break;
+    const std::unique_ptr<google::protobuf::Message> message(
+        google::protobuf::MessageFactory::generated_factory()->GetPrototype(type)->New());
+    if (message->ParseFromString(bytes)) CollectFields(*message, "", &all);
+  }
+  return all;
+}
+
+// Many receivers of webhooks have a token in their path or query. Only short words are kept.
+std::string WithoutUrlTokens(const std::string& url) {
+  constexpr size_t kWordBytesMax = 10;
+  size_t at = url.find_first_of("/?#", url.find("://") + 3);
+  std::string shown = url.substr(0, at);
+  while (at < url.size()) {
+    const size_t end = url.find_first_of("/?#", at + 1);
+    const std::string part = url.substr(at + 1, end - at - 1);
+    const bool is_word =
+        part.size() <= 2 ||
+        (part.size() <= kWordBytesMax &&
+         part.find_first_not_of("abcdefghijklmnopqrstuvwxyz-") == std::string::npos);
+    if (url[at] != '/' || !is_word) return format("{}{}(hidden)", shown, url[at]);
+    shown.append("/").append(part);
+    at = end;
+  }
+  return shown;
+}
+
+std::string FieldValuesText(std::vector<std::string> values,
+                            const std::vector<std::string>& other) {
+  if (std::max(values.size(), other.size()) > kWholeListMax) {
+    const std::set<std::string> common(other.begin(), other.end());
+    const size_t same =
+        std::erase_if(values, [&](const auto& one) { return common.contains(one); });
+    if (same > 0) values.push_back(format("({} unchanged)", same));
+  }
+  for (std::string& value : values) {
+    if (value.find("://") != std::string::npos) value = WithoutUrlTokens(value);
+  }
+  return format("{}", fmt::join(values, ", "));
+}
+
+}  // namespace
+
+void CompareRecords(const std::string& before, const std::string& after, AuditObject* object) {
+  FieldValues old_fields = FieldsOfRecord(object->kind, before);
+  FieldValues new_fields = FieldsOfRecord(object->kind, after);
+  for (const auto& [name, values] : old_fields) new_fields.try_emplace(name);
+  for (const auto& [name, now] : new_fields) {
+    const std::vector<std::string>& then = old_fields[name];
+    if (then != now)
+      object->changes.push_back({name, FieldValuesText(then, now), FieldValuesText(now, then)});
+  }
+}
+
+}  // namespace holdfast::node

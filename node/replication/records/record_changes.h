@@ -1,0 +1,17 @@
+// node/replication/records/record_changes.h
+// Compares the plaintext parts of two versions of a record, for the audit log. It goes by the
+// record's message type, so a new field is included without further code. Fields of type `bytes`
+// hold hashes and are left out, and so is what may be a token in a URL.
+// Threads: pure.
+#pragma once
+
+#include <string>
+
+#include "node/replication/control/audit.h"
+
+namespace holdfast::node {
+
+// An empty version stands for a record that does not exist.
+void CompareRecords(const std::string& before, const std::string& after, AuditObject* object);
+
+}  // namespace holdfast::node
