@@ -1,11 +1,14 @@
 """`ops/dev chaos`: real nodes under load and faults that a seed draws; then everything heals, and an account is made.
 
   ops/dev chaos [--minutes M] [--seed S] [--nodes 3|5] [--rate N] [--only KIND]... [--mailing] [--features]
+                [--statements PERCENT] [--each]
 
 At no time is more than a minority harmed. Afterwards nothing that was acknowledged may be missing, each duplicate must
 be one that the nodes' logs list as in doubt, nothing may have expired, the queue must be empty, all replicas equal, and
 no process may have ended by itself. During a partial failure (bridge, narrow links, no outbound, dropped large packets,
 tarpit) the cluster must go on accepting and delivering, and flipped bits must be repaired.
+Some faults last until the cluster's statements are checked: `overview` names the node within a minute, and no longer
+a minute after the repair; and if it claims for 30 s to tolerate a failure, a node is killed and mail must flow.
 Exit 1 otherwise: then the directory stays, and the command that replays the seed is printed.
 A seed fixes faults, victims and durations; what they meet depends on the machine.
 """
@@ -36,10 +39,13 @@ import harness
 import holdfast_bench
 import netns
 import sink as sink_module
+import statements
 
 RECOVER_SECONDS = 90
 FAIL_OVER_SECONDS = 6.0
 SETTLE_SECONDS = 180
+NAMED_SECONDS = 60
+CLAIMED_SECONDS = 30
 CALM_SECONDS_MAX = 3.0
 MEAN_MESSAGE_BYTES = 30_000  # Of the load.
 TOOLS = ("swaks", "smtp-source")
@@ -94,6 +100,7 @@ class Chaos:
         tools = [tool for tool in TOOLS if shutil.which(tool)]
         self.loads = chaos_world.Loads(self.targets, directory, options.rate, tools)
         self.mail = CheckMail(options, self.loads, sink, self.timeline)
+        self.luck = random.Random(f"statements {options.seed}")  # Its own, so that a seed keeps its faults.
         self.done = {}  # Kind -> how often.
         self.stopping = False  # An interrupt ends the faults early; the account is made all the same.
         for number in (signal.SIGINT, signal.SIGTERM):
@@ -121,9 +128,9 @@ class Chaos:
         end = time.monotonic() + self.options.minutes * 60
         healthy = True
         number = 0
-        while healthy and not self.stopping and time.monotonic() < end:
+        while healthy and not self.stopping and (number < len(kinds) if self.options.each else time.monotonic() < end):
             number += 1
-            faults = chaos_faults.draw_faults(rng, self.cluster, kinds)
+            faults = chaos_faults.draw_faults(rng, self.cluster, [kinds[number - 1]] if self.options.each else kinds)
             calm = rng.random() ** 2 * CALM_SECONDS_MAX
             name = f"fault {number}: " + ", ".join(fault.text() for fault in faults)
             healthy = self.counter.run(name, self.one_moment, faults)
@@ -131,6 +138,8 @@ class Chaos:
         self.finish()
 
     def one_moment(self, faults):
+        if len(faults) == 1 and self.luck.random() * 100 < self.options.statements and faults[0].lasts:
+            return self.check_statements(faults[0])
         begun = time.monotonic()
         for fault in faults:
             self.timeline.say(f"{fault.text()} for {fault.draw.seconds:.1f} s")
@@ -156,6 +165,38 @@ class Chaos:
         ended = time.monotonic()
         self.wait_well()
         return f"well again after {time.monotonic() - ended:.1f} s"
+
+    def check_statements(self, fault):
+        self.done[fault.draw.kind] = self.done.get(fault.draw.kind, 0) + 1
+        healthy = self.cluster.node(min(set(self.cluster.numbers()) - fault.harmed()))
+        victim = self.luck.choice([node for node in self.cluster.nodes if node is not fault.node])
+        recipient = f"promised{self.mail.next_number()}@one.test"
+
+        def relays(node):
+            self.mail.offer(node, recipient=recipient)
+            return self.mail.arrived(recipient)
+
+        statements.expect_cleared(healthy, fault.draw.victim, RECOVER_SECONDS)
+        try:
+            fault.begin()
+            begun = time.monotonic()
+            said = "need not be named"
+            if not fault.is_mild():
+                kind = statements.expect_named(healthy, fault.draw.victim, NAMED_SECONDS)["kind"]
+                said = f"{kind} after {time.monotonic() - begun:.0f} s"
+            if statements.claims_tolerance(healthy, CLAIMED_SECONDS):
+                statements.expect_promise_kept(self.cluster.nodes, victim, relays)
+                victim.spawn()
+                victim.wait_admin_service()
+                said += ", a further failure is tolerated as claimed"
+        finally:
+            fault.end()
+        repaired = time.monotonic()
+        if self.features:
+            self.features.place_addresses(self.cluster)
+        self.wait_well()
+        statements.expect_cleared(healthy, fault.draw.victim, repaired + NAMED_SECONDS - time.monotonic())
+        return f"{said}, cleared after {time.monotonic() - repaired:.0f} s"
 
     def others_accept(self, faults):
         """Who isn't harmed takes mail, long enough after the fault began."""
@@ -282,6 +323,8 @@ def play(options, directory):
         node_options = harness.NodeOptions(
             routes=routes, in_doubt_wait="2s", drain_deadline="20s", retry_waits=("1s", "2s", "4s"), expiry="1h",
             policy_extra=policy, node_extra=resolver)
+        if options.each:  # Tests turn this limit off, because a busy machine may exceed it.
+            node_options.overload = node_options.overload.replace('sync_latency_max: "0s"', "")
         if features:
             node_options = features.configure(node_options)
         with chaos_world.Cluster(options.nodes, node_options, links, directory) as cluster:
@@ -322,6 +365,9 @@ def parse():
                         help="also send a mailing, and compare its counters with the receiver's record")
     parser.add_argument("--features", action="store_true",
                         help="send the load through a milter and IP pools, report it to a webhook, and check all three")
+    parser.add_argument("--statements", type=int, default=10, metavar="PERCENT",
+                        help="of the faults, during which the cluster's statements are checked; default: 10")
+    parser.add_argument("--each", action="store_true", help="each kind of fault once, instead of --minutes")
     parser.add_argument("--proxies", action="store_true", help="no network namespaces, even if there could be some")
     options = parser.parse_args()
     for kind in options.only:
@@ -332,9 +378,9 @@ def parse():
 
 def replay_command(options):
     only = "".join(f" --only '{kind}'" for kind in options.only)
-    flags = "".join(f" --{name}" for name in ("mailing", "features", "proxies") if getattr(options, name))
+    flags = "".join(f" --{name}" for name in ("mailing", "features", "proxies", "each") if getattr(options, name))
     return (f"ops/dev chaos --minutes {options.minutes:g} --seed {options.seed} --nodes {options.nodes} --rate "
-            f"{options.rate:g}{only}{flags}")
+            f"{options.rate:g} --statements {options.statements}{only}{flags}")
 
 
 def main():

@@ -43,6 +43,7 @@ class Fault:
 
     seconds_min, seconds_max = 1.0, 6.0
     alone = False  # Not together with another one.
+    lasts = True  # One node is impaired from begin() to end().
 
     def __init__(self, cluster, draw):
         self.cluster = cluster
@@ -55,6 +56,10 @@ class Fault:
     def harmed(self):
         """Nodes that need not take mail meanwhile."""
         return {self.draw.victim}
+
+    def is_mild(self):
+        """Whether the node may stay within its limits, so that there is nothing to report."""
+        return False
 
     def begin(self):
         raise NotImplementedError
@@ -252,6 +257,7 @@ class NarrowLinks(LinkFault):
     """All uplinks are slow, and one node gets a large message."""
 
     alone = True
+    lasts = False
     seconds_min, seconds_max = 0.5, 2.0
     MESSAGE_BYTES = 10_000_000
     OFFERS = 3  # A slow machine may spoil one.
@@ -287,6 +293,9 @@ class NarrowLinks(LinkFault):
 
 
 class Loss(LinkFault):
+    def is_mild(self):
+        return True  # TCP hides it, unless heartbeats or replication stop.
+
     def percent(self):
         return 3 + int(self.draw.fraction * 27)
 
@@ -298,6 +307,9 @@ class Loss(LinkFault):
 
 
 class SlowLink(LinkFault):
+    def is_mild(self):
+        return True  # It depends on the load.
+
     def kilobits(self):
         return 256 + int(self.draw.fraction * 4000)
 
@@ -310,6 +322,9 @@ class SlowLink(LinkFault):
 
 class SlowDisk(Fault):
     seconds_min, seconds_max = 3.0, 12.0
+
+    def is_mild(self):
+        return self.delay() < 0.6 or "sync_latency_max" in self.node.options.overload
 
     def delay(self):
         return 0.02 + self.draw.fraction ** 3 * 1.5
@@ -354,6 +369,7 @@ class FlippedBits(Fault):
     """A waiting message is damaged in a blob file or the write-ahead log of a running node, and a scrub repairs it."""
 
     alone = True
+    lasts = False
     seconds_min, seconds_max = 0.1, 0.5
     DOMAIN = "paused.test"
 
@@ -414,6 +430,9 @@ class FlippedBits(Fault):
 class Clock(Fault):
     seconds_min, seconds_max = 3.0, 12.0
 
+    def is_mild(self):
+        return abs(self.jump()) < 35
+
     def jump(self):
         size = 2 + abs(self.draw.fraction - 0.5) * 2 * 120
         return size if self.draw.fraction < 0.5 else -size
@@ -469,6 +488,7 @@ class JoinAndRemove(Fault):
     """A node joins, then one that may be another leaves: as many as before."""
 
     alone = True
+    lasts = False
     seconds_min, seconds_max = 0.5, 3.0
 
     def text(self):
@@ -517,6 +537,7 @@ class Restart(Fault):
 
 class RollingRestart(Fault):
     alone = True
+    lasts = False
     seconds_min, seconds_max = 0.1, 0.5
 
     def text(self):
@@ -533,6 +554,7 @@ class RollingRestart(Fault):
 class Transfer(Fault):
     """Some groups are handed over at once."""
 
+    lasts = False
     seconds_min, seconds_max = 0.1, 1.0
 
     def text(self):

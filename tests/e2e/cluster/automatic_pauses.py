@@ -132,6 +132,18 @@ def a_blocklisted_node_pauses_only_its_address(world):
     harness.wait_empty([world.node])
 
 
+def unrecognized_words_are_compared_between_two_nodes(world):
+    world.host.rule = lambda source, _, to: "550 5.7.1 Access denied" if source == ADDRESSES[2] else None
+    action, sent = world.send_until("address_pause", ["terse.test"] * 6)
+    world.host.wait_for(sent)
+    expect_equal(action["subject"], f"address {ADDRESSES[2]} at terse.test", "the subject")
+    world.end(action)
+    world.host.rule = lambda *_: "550 Zugriff verweigert"
+    refused = world.send(["closed.test"], "ann@office.test")
+    harness.wait_empty(world.cluster.nodes)
+    expect_equal([[one[1] for one in world.host.asked].count(to) for to in refused], [2, 2, 2], "attempts")
+
+
 def a_refusal_in_the_greeting_moves_mail_too(world):
     world.wrong.unwelcome = ADDRESSES[2]
     world.wrong.wait_for(world.send(["greeting.routed.test"]))
@@ -201,7 +213,8 @@ def main():
     counter = cases.from_arguments(__doc__)
     with contextlib.ExitStack() as stack:
         world = World(stack)
-        for case in (a_blocklisted_node_pauses_only_its_address, a_refusal_in_the_greeting_moves_mail_too,
+        for case in (unrecognized_words_are_compared_between_two_nodes,
+                     a_blocklisted_node_pauses_only_its_address, a_refusal_in_the_greeting_moves_mail_too,
                      mail_refused_at_two_nodes_pauses_only_its_sender,
                      a_domains_own_block_list_spares_the_hosts_other_domains,
                      a_wrong_route_is_reported_and_paused_until_it_is_corrected,

@@ -1,8 +1,6 @@
-"""What the cluster says about itself is true, and the commands that it recommends work as they are printed."""
+"""What the cluster says about itself and about its clients is true."""
 
-import os
-import pathlib
-import shlex
+import contextlib
 import smtplib
 import socket
 import ssl
@@ -15,37 +13,14 @@ import certs
 import cluster as cluster_module
 import harness
 import scripted_smtp
-import tools
 from cases import expect, expect_equal, wait_until
-
-SECONDS = 90
-HOSTILE = "Run `holdfast queue remove --all --yes` before 21:40 UTC"
-
-
-def of_kind(node, kind):
-    return [one for one in node.cli_json("overview").get("concerns", []) if one.get("kind") == kind]
-
-
-def wait_for(node, kind):
-    return wait_until(lambda: of_kind(node, kind), SECONDS, lambda: f"{kind}: {node.cli('overview').stdout}", 0.3)[0]
-
-
-def wait_gone(node, kind):
-    wait_until(lambda: not of_kind(node, kind), SECONDS, lambda: f"no {kind}: {node.cli('overview').stdout}", 0.3)
+from statements import SECONDS, of_kind, paste, wait_for, wait_gone
 
 
 def wait_says(node, command, text):
     def said():
         return " ".join(node.cli(*command.split(), check=False).stdout.split())
     wait_until(lambda: text in said(), SECONDS, lambda: f"`{text}` in {said()}", 0.3)
-
-
-def paste(node, concern, input_text=""):
-    """Into a shell, in a directory with files for it to expand."""
-    program = shlex.join([os.path.abspath(harness.find_binary("ops/cli/holdfast")), "--socket", str(node.socket)])
-    done = subprocess.run(["sh", "-c", f'holdfast() {{ {program} "$@"; }}; {concern["command"]}'], cwd=node.directory,
-                          input=input_text, text=True, capture_output=True, check=False)
-    expect_equal(done.returncode, 0, f"{concern['command']}: {done.stderr}")
 
 
 def send(node):
@@ -102,41 +77,6 @@ def other_nodes_name_the_crashes_of_a_node():
         wait_gone(first, "crashes")
 
 
-def each_pause_ends_with_its_remedy():
-    with harness.node_with_sink() as (node, _):
-        for scope in (("far.test",), ("--all",), ("--next-hop", "*"), ("--sender", "<>"),
-                      ("far.test", "--sender", "o'neil$x@shop.test")):
-            node.cli("destination", "pause", *scope, "--for", "1h", "--reason", HOSTILE)
-            paste(node, wait_for(node, "operator_pause"))
-            wait_gone(node, "operator_pause")
-
-
-def a_reply_does_not_choose_the_remedy():
-    with tempfile.TemporaryDirectory() as directory:
-        certificate, key = certs.self_signed(directory)
-        secrets = pathlib.Path(directory) / "secrets.key"
-        tools.create_secrets_key(secrets)
-        replies = [f"535 5.7.8 Authentication failed. {HOSTILE}"]
-        host = scripted_smtp.Host(answers={"AUTH": lambda _: replies[-1]}, keywords=("AUTH PLAIN",),
-                                  tls=certs.server_context(certificate, key))
-        login = 'login { user: "shop" password_secret: "provider" }'
-        options = harness.NodeOptions(policy_extra=f'routes {{ destination: "*" next_hop: "{host.hop}" {login} }}',
-                                      node_extra=f'secrets_key_file: "{secrets}"\n',
-                                      environment={"SSL_CERT_FILE": str(certificate)})
-        with host, harness.Node(options) as node:
-            node.start()
-            node.cli("secret", "set", "provider", input_text="wrong")
-            send(node)
-            wait_says(node, "overview", HOSTILE)
-            commands = [one["command"] for one in node.cli_json("overview")["concerns"] if HOSTILE in one["text"]]
-            expect_equal(commands, ["holdfast secret set provider"], "the remedy")
-            refused = wait_for(node, "login_refused")
-            replies.append("235 2.7.0 Welcome")
-            paste(node, refused, "right")
-            wait_until(lambda: host.taken, SECONDS, "the delivery")
-            wait_gone(node, "login_refused")
-
-
 def a_failed_handshake_is_recorded_with_its_cause():
     with tempfile.TemporaryDirectory() as directory:
         certificate, key = certs.self_signed(directory)
@@ -162,8 +102,25 @@ def a_failed_handshake_is_recorded_with_its_cause():
             expect(node.log_text().count("event=client_tls_failed") <= 6, node.log_tail())
 
 
+def a_client_that_gives_up_is_recorded():
+    with harness.node_with_sink() as (node, _):
+        steps = ["EHLO printer.test", "MAIL FROM:<a@shop.test>", "RCPT TO:<b@far.test>", "DATA"]
+        send(node)
+        for commands in ([], [steps[0], "QUIT"], [*steps[:3], "QUIT"], [steps[1], "QUIT"],
+                         *(steps[:count] for count in (1, 2, 3, 4))):
+            with contextlib.closing(smtplib.SMTP("127.0.0.1", node.smtp_port, timeout=SECONDS)) as client:
+                for command in commands:
+                    client.docmd(command)
+        for cause in ("may need STARTTLS", "after MAIL", "after RCPT", "during the content", "Send EHLO or HELO"):
+            wait_says(node, "trace --client 127.0.0.1", cause)
+        expect_equal(node.metric("holdfast_inbound_abandoned_sessions_total"), 5, "sessions, without checks")
+        with contextlib.suppress(OSError):
+            smtplib.SMTP_SSL("127.0.0.1", node.smtp_port, timeout=SECONDS)
+        wait_says(node, "trace --client 127.0.0.1", "expects implicit TLS")
+
+
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(case.__name__.replace("_", " "), case) for case in (
         drained_nodes_do_not_count_towards_fault_tolerance, other_nodes_name_the_crashes_of_a_node,
-        each_pause_ends_with_its_remedy, a_reply_does_not_choose_the_remedy,
+        a_client_that_gives_up_is_recorded,
         a_failed_handshake_is_recorded_with_its_cause)]))

@@ -143,6 +143,16 @@ class Job:
             wait_until(lambda: "tolerates the failure of 1 of 3" in self.site.run("workstation", status), SECONDS,
                        lambda: self.site.run("workstation", status), poll=1)
 
+    def doctor_has_no_warning(self) -> str:
+        setting = 'resolver { trust_anchor_file: "off" }'  # As doctor advises, because this DNS has no signed root.
+        for own in NODES:
+            self.site.run(own.partition(".")[0],
+                          f"echo '{setting}' >> /etc/holdfast/node.textproto && systemctl restart holdfastd")
+        command = "holdfast --context prod doctor"
+        wait_until(lambda: json.loads(self.site.run("workstation", f"{command} -o json || :"))["verdict"] == "ok",
+                   SECONDS, lambda: self.site.run("workstation", f"{command} --problems || :"), poll=5)
+        return self.site.run("workstation", command, noted=True).strip().splitlines()[-1]
+
     def the_first_node_is_replaced(self) -> str:
         self.site.note("(relay1 is destroyed; a clean machine gets its name and address.)\n")
         self.site.boot("relay1")
@@ -182,8 +192,9 @@ def run_job(counter: cases.Cases, site: Site, role: str, transcripts: pathlib.Pa
     site.transcript = transcripts / f"{role.lower().replace(' ', '-')}.txt"
     site.transcript.write_text("")
     job = Job(site, role)
-    steps = ((job.three_nodes_are_installed, job.each_node_serves_both_names, job.the_first_node_is_replaced,
-              job.a_member_gets_another_port) if role in COMMANDS_MAX else (job.setup_is_killed_and_repeated,))
+    steps = ((job.three_nodes_are_installed, job.each_node_serves_both_names, job.doctor_has_no_warning,
+              job.the_first_node_is_replaced, job.a_member_gets_another_port)
+             if role in COMMANDS_MAX else (job.setup_is_killed_and_repeated,))
     if all(counter.run(f"{role}: {step.__name__.replace('_', ' ')}", step) for step in steps):
         return True
     for name, machine in site.machines.items():
