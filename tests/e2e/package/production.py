@@ -149,7 +149,7 @@ class Job:
             self.site.run(own.partition(".")[0],
                           f"echo '{setting}' >> /etc/holdfast/node.textproto && systemctl restart holdfastd")
         command = "holdfast --context prod doctor"
-        wait_until(lambda: json.loads(self.site.run("workstation", f"{command} -o json || :"))["verdict"] == "ok",
+        wait_until(lambda: " 0 failures, 0 warnings, 0 inconclusive" in self.site.run("workstation", f"{command} || :"),
                    SECONDS, lambda: self.site.run("workstation", f"{command} --problems || :"), poll=5)
         return self.site.run("workstation", command, noted=True).strip().splitlines()[-1]
 
