@@ -181,8 +181,11 @@ def a_dead_node_is_replaced(fleet):
         for method in ("Maintenance/NodeFiles", "Admin/Status"):
             call = channel.unary_unary(f"/holdfast.admin.{method}").future(b"", timeout=20)
             expect_equal(call.code(), grpc.StatusCode.PERMISSION_DENIED, f"{method} by the removed node")
-    listed = next(line for line in fleet.run("context", "list").splitlines() if line.startswith("ops1"))
-    expect(host(4) in listed and host(2) not in listed, listed)
+
+    def listed():
+        fleet.status()  # A context learns from the node that answers, which may lack the new node's heartbeat.
+        return next(line for line in fleet.run("context", "list").splitlines() if line.startswith("ops1"))
+    cases.wait_until(lambda: host(4) in listed() and host(2) not in listed(), 60, listed, poll=0.5)
     return load.verify()
 
 
