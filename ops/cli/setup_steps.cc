@@ -306,12 +306,14 @@ void TestOutbound(Steps& steps, const std::string& domain) {
   admin::RouteTestResponse response;
   if (!steps.session().Call(&admin::Routes::Stub::RouteTest, request, &response)) return;
   std::string last = response.route();
+  bool is_blocked = false;
   for (const admin::RouteStep& step : response.steps()) {
     // Successful steps after the connection are about TLS and are not reported.
-    if (!step.ok() || step.what().starts_with("connected to ")) last = step.what();
+    if (!step.ok() || step.is_connection()) last = step.what();
+    if (!step.ok()) is_blocked = step.is_connection();
   }
   if (response.ok()) return steps.Say(kOutboundStep, format("open: {}", last));
-  if (!last.starts_with("connecting ")) return steps.Say(kOutboundStep, last, /*ok=*/false);
+  if (!is_blocked) return steps.Say(kOutboundStep, last, /*ok=*/false);
   steps.Say(
       kOutboundStep,
       format("BLOCKED: {}. Ask your provider to open the port, or use a relay with --next-hop",

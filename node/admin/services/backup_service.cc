@@ -310,8 +310,10 @@ absl::Status BackupService::CheckKeys(const admin::Backup& backup) const {
                                                  SilentPeers::kIgnore, parts_.clock));
       continue;
     }
-    // The rest of that message is advice for a node of the old cluster.
-    const std::string_view cause = Message(opened).substr(0, Message(opened).find(": "));
+    // The advice of a missing key is for a node of the old cluster.
+    const std::string cause = absl::IsDataLoss(opened)
+                                  ? std::string(Message(opened))
+                                  : format("this node cannot read it from {}", parts_.keys.path());
     return MakeStatus(
         opened.code(),
         "this backup needs the secrets key {}, but {}. On every node, add the old cluster's key "

@@ -36,6 +36,7 @@ class RouteService final : public AdminMethods<admin::Routes> {
       admin::RouteStep& one = *response->add_steps();
       one.set_ok(step.ok);
       one.set_what(step.what);
+      one.set_is_connection(step.is_connection);
     }
     return absl::OkStatus();
   }

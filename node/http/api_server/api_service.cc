@@ -11,6 +11,7 @@
 #include "node/http/api_server/message_request.h"
 #include "node/inbound/api/api_keys.h"
 #include "node/inbound/api/json_writer.h"
+#include "node/inbound/streams/streams.h"
 #include "node/inbound/submit/local_submission.h"
 
 namespace holdfast::node {
@@ -20,15 +21,6 @@ extern const char kApiServerOpenApi[];
 namespace {
 
 constexpr absl::Duration kKeySweepInterval = absl::Seconds(1);
-
-// The submit path chooses the stream, and does not know where the request names it.
-ApiProblem WithStreamPointer(ApiProblem problem, const ApiRequest& request) {
-  if (problem.errors.empty() || !problem.errors.front().detail.starts_with("the stream ")) {
-    return problem;
-  }
-  return InvalidField(request.MediaType() == "application/json" ? "/stream" : "stream",
-                      std::move(problem.errors.front().detail));
-}
 
 ApiResponse MethodNotAllowed(const std::vector<const ApiRoute*>& routes) {
   std::set<std::string> methods;
@@ -139,9 +131,14 @@ ApiResponse ApiService::PostMessage(const ApiRequest& request) {
   std::optional<ApiProblem> problem = keys_.ReadClaim(request, &message.idempotency);
   if (!problem) problem = ReadMessageRequest(request, &message);
   if (problem) return *std::move(problem);
-  const bool names_stream = !message.stream.empty();
+  const absl::Status stream = ChooseStream(parts_.policy.Current()->settings(),
+                                           {.stream = message.stream, .is_operator = true})
+                                  .status();
   const SubmitResult result = Submit(request.client, std::move(message));
-  if (result.problem && names_stream) return WithStreamPointer(*result.problem, request);
+  // The submit path does not know where the request names the stream.
+  if (result.problem && !result.problem->errors.empty() && !stream.ok())
+    return InvalidField(request.MediaType() == "application/json" ? "/stream" : "stream",
+                        std::string(Message(stream)));
   if (result.problem) return *result.problem;
   JsonWriter json;
   json.BeginObject().Key("id").Text(result.queue_id).Key("message_id").Text(result.message_id);

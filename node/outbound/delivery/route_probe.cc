@@ -106,15 +106,21 @@ void TellPassed(const smtp::RemoteFacts& remote, smtp::Phase until, const RouteS
   }
 }
 
+RouteProbeStep ConnectedTo(const smtp::NextHop& hop) {
+  return {true, format("connected to {}", HopText(hop)), /*is_connection=*/true};
+}
+
 void TellFailure(const smtp::HopFailure& last, const smtp::NextHop& hop, const RouteSettings& route,
                  std::vector<RouteProbeStep>* steps) {
   const smtp::Phase phase = last.failure.phase;
   if (phase > smtp::Phase::kConnect) {
-    steps->push_back({true, format("connected to {}", HopText(hop))});
+    steps->push_back(ConnectedTo(hop));
   }
   TellPassed(last.remote, phase, route, steps);
-  steps->push_back({false, format("{} at {}: {}{}", smtp::ToString(phase), HopText(hop),
-                                  last.failure.answer.ToString(), Advice(route, last.failure))});
+  steps->push_back({false,
+                    format("{} at {}: {}{}", smtp::ToString(phase), HopText(hop),
+                           last.failure.answer.ToString(), Advice(route, last.failure)),
+                    phase == smtp::Phase::kConnect});
 }
 
 boost::asio::awaitable<LoginPass> GetPass(ProviderAuthGate* logins, const RouteSettings* route) {
@@ -235,7 +241,7 @@ boost::asio::awaitable<RouteProbeReport> RunProbe(ProbeTarget target, RouteProbe
       target.logins.Leave(route, pass, answer.end, answer.text);
     }
     if (!failed) {
-      report.steps.push_back({true, format("connected to {}", HopText(hop))});
+      report.steps.push_back(ConnectedTo(hop));
       TellPassed(opened.connection->remote(), smtp::Phase::kMail, route, &report.steps);
       co_await opened.connection->Quit();
       report.ok = true;

@@ -37,6 +37,7 @@ struct RouteProbeTask {
 struct RouteProbeStep {
   bool ok = false;
   std::string what;  // "TLS: TLSv1.3 TLS_AES_256_GCM_SHA384"
+  bool is_connection = false;
 };
 
 struct RouteProbeReport {
