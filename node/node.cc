@@ -409,9 +409,11 @@ void Node::Impl::AddDuties() {
     if (ready_owed_ && state_.health.MayAccept().ok() && ready_owed_.exchange(false)) SayReady();
   };
   const auto links = [this](const DutyPass&) {
-    state_.health.Report({Problem::kSlowLink, "",
-                          SlowLinkWarning(node_.room.peers(), node_.room.beats().All(),
-                                          settings_.timing.election_min)});
+    std::string slow = node_.room.CheckPacketLoss();
+    if (slow.empty())
+      slow = SlowLinkWarning(node_.room.peers(), node_.room.beats().All(),
+                             settings_.timing.election_min);
+    state_.health.Report({Problem::kSlowLink, "", slow});
     state_.health.Report({Problem::kDuplicateNode, "", node_.room.DuplicateWarning()});
   };
   const auto files = [this](const DutyPass&) {

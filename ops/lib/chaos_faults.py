@@ -294,7 +294,7 @@ class NarrowLinks(LinkFault):
 
 class Loss(LinkFault):
     def is_mild(self):
-        return True  # TCP hides it, unless heartbeats or replication stop.
+        return self.percent() < 5
 
     def percent(self):
         return 3 + int(self.draw.fraction * 27)

@@ -26,7 +26,8 @@ def of_kind(node: harness.Node, kind: str) -> list[Concern]:
 def about_node(node: harness.Node, number: int) -> list[Concern]:
     """Crashes are left out, because they are reported for an hour."""
     return [one for one in concerns(node) if one["subject"].startswith("node")
-            and str(number) in one["subject"].split() and one["kind"] != "crashes"]
+            and one["kind"] != "crashes"
+            and (str(number) in one["subject"].split() or f" to node {number} " in one["text"])]
 
 
 def wait_for(node: harness.Node, kind: str) -> Concern:

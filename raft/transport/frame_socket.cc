@@ -19,6 +19,7 @@
 #include <thread>
 #include <utility>
 
+#include <array>
 #include "base/check.h"
 #include "raft/transport/certificate_uris.h"
 
@@ -379,6 +380,18 @@ std::optional<uint64_t> FrameSocket::BacklogProgress() const {
   socklen_t size = sizeof tcp;
   if (getsockopt(fd_, IPPROTO_TCP, TCP_INFO, &tcp, &size) != 0) return std::nullopt;
   return tcp.bytes_acked;
+}
+
+PacketCounts FrameSocket::Packets() const {
+  // Words of the kernel's tcp_info: tcpi_total_retrans, tcpi_data_segs_out and tcpi_dsack_dups.
+  constexpr size_t kRepeated = 25;
+  constexpr size_t kSent = 39;
+  constexpr size_t kNeedless = 54;
+  std::array<uint32_t, kNeedless + 1> tcp{};
+  socklen_t size = sizeof tcp;
+  if (getsockopt(fd_, IPPROTO_TCP, TCP_INFO, tcp.data(), &size) != 0 || size < sizeof tcp)
+    return {};
+  return {tcp[kSent], int64_t{tcp[kRepeated]} - tcp[kNeedless]};
 }
 
 bool FrameSocket::IsQuiet() const {

@@ -27,6 +27,7 @@
 
 #include "base/mutex.h"
 #include "base/status.h"
+#include "raft/transport/packet_counts.h"
 #include "raft/transport/peer_address.h"
 
 namespace google::protobuf {
@@ -71,6 +72,7 @@ class FrameSocket {
   // The bytes that the peer's kernel has acknowledged, if several packets are still outstanding.
   // From any thread, once connected.
   std::optional<uint64_t> BacklogProgress() const;
+  PacketCounts Packets() const;  // Likewise.
   // The next frame, valid until the next call.
   absl::StatusOr<std::string_view> Receive();
   // Whether there is no unread input and no end of stream.

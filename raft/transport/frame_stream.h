@@ -37,6 +37,7 @@ class FrameStream final : public OutgoingStream {
   bool Finish() override;
   bool HasSentAll() const override { return socket_.HasSentAll(); }
   std::optional<uint64_t> BacklogProgress() const override { return socket_.BacklogProgress(); }
+  PacketCounts Packets() const override { return socket_.Packets(); }
   void Cancel() override { socket_.Cancel(); }
   bool IsCancelled() const override { return socket_.IsCancelled(); }
   absl::StatusOr<std::optional<PeerIdentity>> Certified() const override;

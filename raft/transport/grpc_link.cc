@@ -168,6 +168,7 @@ StreamCounts GrpcLink::counts() const {
   MutexLock lock(mutex_);
   StreamCounts counts = counts_;
   counts.connected = state_ == State::kUp;
+  if (counts.connected && open_ != nullptr) counts.packets = open_->Packets();
   return counts;
 }
 

@@ -49,6 +49,7 @@
 #include "base/status.h"
 #include "base/strong_id.h"
 #include "raft/core/raft_types.h"
+#include "raft/transport/packet_counts.h"
 #include "raft/transport/peer_identity.h"
 #include "raft/transport/peer_process.h"
 #include "raft/transport/transport.h"
@@ -155,6 +156,7 @@ struct StreamCounts {
   uint64_t dropped = 0;  // Queue full, no connection, over a bound, no bodies, or lost in a break.
   uint64_t queued_messages = 0;
   uint64_t queued_bytes = 0;
+  PacketCounts packets;  // Of the open connection.
 };
 
 struct PeerCounts {

@@ -11,6 +11,7 @@
 
 #include "base/status.h"
 #include "proto/peer.pb.h"
+#include "raft/transport/packet_counts.h"
 #include "raft/transport/peer_identity.h"
 
 namespace holdfast::raft {
@@ -48,6 +49,7 @@ class OutgoingStream : public PeerStream {
   virtual bool HasSentAll() const { return false; }
   // See Transport::BulkProgress(). From any thread, once the stream is open.
   virtual std::optional<uint64_t> BacklogProgress() const { return std::nullopt; }
+  virtual PacketCounts Packets() const { return {}; }  // Likewise.
   // False if the connection is lost. Detects this without a write.
   virtual bool Stands() = 0;
   // After a failure: the peer's reason for ending the stream, or `otherwise` if it gave none.

@@ -31,7 +31,9 @@ constexpr ProblemTraits kProblemKinds[] = {
     {Problem::kClockJump, "clock_jump", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "The node ignores a jump of its system clock", ""},
     {Problem::kSlowLink, "slow_link", ProblemTraits::kOwnNode, admin::ATTENTION,
-     ProblemTarget::NODE, "", "The round trip to another node is too long for the election timeout",
+     ProblemTarget::NODE, "",
+     "The link to another node loses 2 % of its packets or more, or its round trip is too long for "
+     "the election timeout",
      ""},
     {Problem::kUnknownAddresses, "unknown_addresses", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "",

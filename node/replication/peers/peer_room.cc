@@ -204,6 +204,15 @@ std::string PeerRoom::DuplicateWarning() const {
   return addresses_.Warning();
 }
 
+std::string PeerRoom::CheckPacketLoss() {
+  if (transport_ == nullptr) return "";
+  std::map<NodeId, raft::PacketCounts> counts;
+  for (const auto& [peer, control, bulk] : transport_->Counts())
+    counts[peer] = {control.packets.sent + bulk.packets.sent,
+                    control.packets.lost + bulk.packets.lost};
+  return packet_loss_.Add(std::move(counts));
+}
+
 std::vector<raft::PeerAddress> PeerRoom::PeerAddresses() const {
   std::vector<raft::PeerAddress> addresses;
   MutexLock lock(mutex_);

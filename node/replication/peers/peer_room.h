@@ -32,6 +32,7 @@
 #include "node/replication/peers/address_watch.h"
 #include "node/replication/peers/beat_table.h"
 #include "node/replication/peers/forming.h"
+#include "node/replication/peers/packet_loss.h"
 #include "node/replication/peers/peer_book.h"
 #include "node/replication/peers/peer_gate.h"
 #include "node/replication/peers/peers.h"
@@ -62,7 +63,8 @@ class PeerRoom final : public Peers {
   absl::Status Start(bool formed);
 
   // Waits until all first nodes are there with empty directories; alone at once. kCancelled:
-  // `give_up` said true. kFailedPrecondition: see Forming::OnSaid().
+  // `give_up` said true. kInvalidArgument: the node files differ. kFailedPrecondition: the cluster
+  // has begun without this directory.
   absl::StatusOr<FirstNodes> Form(const std::function<bool()>& give_up);
   // Instead of Form(), for a node that joins: asks members until they let it begin, which takes an
   // operator's `cluster join`. kCancelled: `give_up`. kFailedPrecondition: it has begun before.
@@ -104,6 +106,8 @@ class PeerRoom final : public Peers {
   std::vector<std::string> HostsOfOthers() const;
   // A sentence for operators if two processes have one node ID; otherwise empty.
   std::string DuplicateWarning() const;
+  // The same for lost packets. Once a second, in the timers context.
+  std::string CheckPacketLoss();
   // See FormingRecord. After Start().
   std::string incarnation() const;
 
@@ -132,6 +136,7 @@ class PeerRoom final : public Peers {
   std::string cluster_id_;
   PeerGate gate_;
   BeatTable beats_;
+  PacketLoss packet_loss_;
   AddressWatch addresses_{clock_};
   raft::NullTransport nobody_;
   std::unique_ptr<raft::GrpcTransport> transport_;
