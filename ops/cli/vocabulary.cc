@@ -52,8 +52,8 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"ID=HOST", "--new-node"},
     {"IP", "--source"},
     {"NAME",
-     "--actor --by --basic-auth --cause --column --context --format --include --name --output "
-     "--profile "
+     "--actor --by --basic-auth --cause --column --context --format --include --name --object "
+     "--output --profile "
      "--role "
      "--scopes "
      "--status --selector --service --sort --ssh-user --stage --state --stream --tag --types "

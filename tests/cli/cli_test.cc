@@ -392,7 +392,8 @@ TEST_F(CliTest, UnreachableIsThree) {
   ASSERT_EQ(chdir(directory_.c_str()), 0);
   EXPECT_EQ(
       Run({"status"}).err,
-      "cannot reach holdfast-data/admin.sock: No such file or directory (is holdfastd running?)\n");
+      "cannot reach holdfast-data/admin.sock: No such file or directory (is holdfastd running?)\n"
+      "note: this machine has no node file; to create one, run `holdfast setup`\n");
   std::filesystem::current_path(before);
 }
 
