@@ -81,7 +81,6 @@ def expect_remedy_works(node: harness.Node, concern: Concern, input_text: str = 
 
 def expect_dry_run_predicts(node: harness.Node, command: str, fields: Sequence[str]) -> None:
     """Both dry runs and the real run must report the same counts, which are not all zero."""
-    results = [node.cli_json(*shlex.split(command), *more)
-               for more in (["--dry-run"], ["--dry-run"], [])]
+    results = [node.cli_json(*shlex.split(f"{command} {more}")) for more in ("--dry-run", "--dry-run", "")]
     counts = [[int(result[field]) for field in fields] for result in results]
     cases.expect(counts == [counts[-1]] * 3 and any(counts[-1]), f"`{command}`, dry twice and then real: {counts}")
