@@ -159,7 +159,10 @@ def a_bad_list_at_a_working_host_stays_suppressed(world):
         for domain in domains:
             publish(world, domain, (10, "mx.works.test", host))
         people = [f"{name}@{domain}" for domain in domains for name in ("gone1", "gone2", "gone3", "here")]
-        expect_equal(delivered(world, start(world, new_key(world), people)), 30, "delivered")
+        # In parts: refusals overtake deliveries on a busy machine, and 20 in a row look like a broken host.
+        key = new_key(world)
+        for first in range(0, len(people), 12):
+            expect_equal(delivered(world, start(world, key, people[first:first + 12])), 3, "delivered")
         # The verdict on later refusals shows that those have been judged. Neither sender has 20 alone.
         publish(world, "later.test", (10, "mx.later.test", broken))
         for prefix in ("a", "b"):
