@@ -100,7 +100,7 @@ class Chaos:
         tools = [tool for tool in TOOLS if shutil.which(tool)]
         self.loads = chaos_world.Loads(self.targets, directory, options.rate, tools)
         self.mail = CheckMail(options, self.loads, sink, self.timeline)
-        self.luck = random.Random(f"statements {options.seed}")  # Its own, so that a seed keeps its faults.
+        self.rng = random.Random(f"statements {options.seed}")  # Its own, so that a seed keeps its faults.
         self.done = {}  # Kind -> how often.
         self.stopping = False  # An interrupt ends the faults early; the account is made all the same.
         for number in (signal.SIGINT, signal.SIGTERM):
@@ -138,7 +138,7 @@ class Chaos:
         self.finish()
 
     def one_moment(self, faults):
-        if len(faults) == 1 and self.luck.random() * 100 < self.options.statements and faults[0].lasts:
+        if len(faults) == 1 and self.rng.random() * 100 < self.options.statements and faults[0].lasts:
             return self.check_statements(faults[0])
         begun = time.monotonic()
         for fault in faults:
@@ -169,7 +169,7 @@ class Chaos:
     def check_statements(self, fault):
         self.done[fault.draw.kind] = self.done.get(fault.draw.kind, 0) + 1
         healthy = self.cluster.node(min(set(self.cluster.numbers()) - fault.harmed()))
-        victim = self.luck.choice([node for node in self.cluster.nodes if node is not fault.node])
+        victim = self.rng.choice([node for node in self.cluster.nodes if node is not fault.node])
         recipient = f"promised{self.mail.next_number()}@one.test"
 
         def relays(node):
