@@ -19,6 +19,7 @@ FOLDER = pathlib.Path(__file__).absolute().parent
 MODEL = FOLDER / "elision.pml"
 TUNNEL = FOLDER / "tunnel.pml"
 LEASE = FOLDER / "lease.pml"
+REBUILD = FOLDER / "rebuild.pml"
 SECONDS_MAX = 300  # For one search.
 DEPTH_MAX = 10_000
 
@@ -44,6 +45,25 @@ MUST_BE_CAUGHT = (
 TUNNEL_MUTATIONS = ("CONTENT_WITH_DOT", "SENT_WHEN_TAKEN", "NO_INTENT", "LOST_IS_NOT_SENT", "LATE_WRITE")
 LEASE_MUTATIONS = (("SETTLE_AT_ONCE",), ("LEASE_FROM_ANSWER",), ("READ_BY_LEASE",), ("EARLY_AT_LEVEL_3", "LEVEL_3"),
                    ("TERM_ENDS_PROMISE", "LEVEL_3"))
+FIVE_NODES = ("NODES=5", "TERMS=2")
+REBUILD_CLEAN = (
+    ("TERMS=4",),
+    ("WRITES=1",),
+    ("REMOVE=2",),
+    FIVE_NODES,
+    (*FIVE_NODES, "BEHIND=4", "CHANGES=1"),
+)
+RAFT_SAFETY = "one_leader|entry_kept"
+REBUILD_MUTATIONS = (  # With the assertions that must catch each.
+    (("QUORUM_CLEARED", "RAFT_ONLY", *FIVE_NODES), RAFT_SAFETY),
+    (("NO_FENCE",), "fence_holds"),
+    (("FENCE_NOT_SYNCED", "RAFT_ONLY"), RAFT_SAFETY),
+    (("ACKS_KEPT",), "not_accused"),
+    (("RENAME_WITHOUT_BEGIN",), "begun"),
+    (("NO_READ_INDEX", *FIVE_NODES, "BEHIND=4", "CHANGES=1"), RAFT_SAFETY),
+    (("REMOVED_ACCEPTED", "RAFT_ONLY", *FIVE_NODES, "REMOVE=2", "CHANGES=2"), RAFT_SAFETY),
+    (("EARLY_REMOVAL", "EARLY_READ", "TERMS=4"), "entry_kept"),
+)
 
 
 def run(command, folder):
@@ -54,7 +74,8 @@ def run(command, folder):
 def search(defines, model=MODEL):
     """(number of states, violated assertion or None, seconds); CaseFailed when the search is not complete."""
     flags = [f"-D{define}" for define in defines]
-    optimize = "-O1" if model == MODEL else "-O0"  # The others take longer to compile than to search.
+    large = model == MODEL or (model == REBUILD and defines in REBUILD_CLEAN)
+    optimize = "-O1" if large else "-O0"  # The others take longer to compile than to search.
     start = time.monotonic()
     with tempfile.TemporaryDirectory() as folder:
         for command in (["spin", "-a", *flags, str(model)],
@@ -78,9 +99,10 @@ def expect_clean(results, model=MODEL):
         print(f"      {' '.join(defines)}: {states} states, {seconds:.1f} s", flush=True)
 
 
-def expect_caught(defines, future):
+def expect_caught(defines, future, assertions=""):
     states, violated, _ = future.result()
     cases.expect(violated is not None, f"{' '.join(defines)}: not caught in {states} states")
+    cases.expect(re.search(assertions, violated) is not None, f"{' '.join(defines)}: {violated}, not {assertions}")
     return f"{violated[:60]}, {states} states"
 
 
@@ -96,6 +118,10 @@ def main():
         tunnel_caught = [(name, pool.submit(search, (name,), TUNNEL)) for name in TUNNEL_MUTATIONS]
         lease = [(defines, pool.submit(search, defines, LEASE)) for defines in ((), ("LEVEL_3",))]
         lease_caught = [(defines, pool.submit(search, defines, LEASE)) for defines in LEASE_MUTATIONS]
+        rebuild = [(defines, pool.submit(search, defines, REBUILD)) for defines in REBUILD_CLEAN]
+        votes_again = pool.submit(search, ("VOTES_AGAIN",), REBUILD)
+        rebuild_caught = [(defines, pool.submit(search, defines, REBUILD), assertions)
+                          for defines, assertions in REBUILD_MUTATIONS]
         counter.run("elision: no live body is missed", expect_clean, clean)
         for name, results in holds:
             counter.run(f"elision: {name} holds too", expect_clean, results)
@@ -107,6 +133,10 @@ def main():
         counter.run("lease: no dot without an open intent, and no stale read", expect_clean, lease, LEASE)
         for defines, future in lease_caught:
             counter.run(f"lease: {defines[0]} is caught", expect_caught, defines, future)
+        counter.run("rebuild: one leader in a term, and no committed entry is lost", expect_clean, rebuild, REBUILD)
+        counter.run("rebuild: the node can vote again", expect_caught, ("VOTES_AGAIN",), votes_again, "never_votes")
+        for defines, future, assertions in rebuild_caught:
+            counter.run(f"rebuild: {defines[0]} is caught", expect_caught, defines, future, assertions)
     return counter.finish()
 
 
