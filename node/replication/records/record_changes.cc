@@ -102,23 +102,10 @@ FieldValues FieldsOfRecord(std::string_view kind, const std::string& bytes) {
   return all;
 }
 
-// Many receivers of webhooks have a token in their path or query. Only short words are kept.
+// Many receivers of webhooks have a token in their path or query.
 std::string WithoutUrlTokens(const std::string& url) {
-  constexpr size_t kWordBytesMax = 10;
-  size_t at = url.find_first_of("/?#", url.find("://") + 3);
-  std::string shown = url.substr(0, at);
-  while (at < url.size()) {
-    const size_t end = url.find_first_of("/?#", at + 1);
-    const std::string part = url.substr(at + 1, end - at - 1);
-    const bool is_word =
-        part.size() <= 2 ||
-        (part.size() <= kWordBytesMax &&
-         part.find_first_not_of("abcdefghijklmnopqrstuvwxyz-") == std::string::npos);
-    if (url[at] != '/' || !is_word) return format("{}{}(hidden)", shown, url[at]);
-    shown.append("/").append(part);
-    at = end;
-  }
-  return shown;
+  const size_t at = url.find_first_of("/?#", url.find("://") + 3);
+  return at >= url.size() - 1 ? url : url.substr(0, at + 1) + "(hidden)";
 }
 
 std::string FieldValuesText(std::vector<std::string> values,
