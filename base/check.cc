@@ -2,8 +2,9 @@
 
 #include <unistd.h>
 
-#include <cstdio>
 #include <cstdlib>
+
+#include "base/log_writer.h"
 
 namespace holdfast {
 
@@ -12,14 +13,12 @@ CheckFailure::CheckFailure(const char* file, int line, const char* condition) {
 }
 
 CheckFailure::~CheckFailure() {
-  std::fprintf(stderr, "%s\n", text_.str().c_str());
-  std::fflush(stderr);
+  FinishLog(text_.str() + "\n");
   std::abort();
 }
 
 void DieOfEnvironment(const char* message) {
-  std::fprintf(stderr, "fatal: %s\n", message);
-  std::fflush(stderr);
+  FinishLog(std::string("fatal: ") + message + "\n");
   _exit(1);
 }
 

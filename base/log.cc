@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "base/gathered_log.h"
+#include "base/log_writer.h"
 #include "base/mutex.h"
 #include "base/utf8.h"
 
@@ -108,6 +109,8 @@ thread_local Stamp t_stamp;
 thread_local GatheredLog* t_gathered = nullptr;
 
 void WriteLines(const Setup& setup, std::string_view lines) {
+  if (LogWriter* const writer = ProcessLogWriter())
+    return writer->Write(fmt::format("{}\n", lines));
   setup.logger->log(spdlog::level::info, spdlog::string_view_t(lines.data(), lines.size()));
 }
 
