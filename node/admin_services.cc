@@ -307,9 +307,10 @@ void AdminServices::AddServices() {
       {node_.env(), *node_.relay, state_, *node_.host, *node_.store, FreshRowsOf(node_.env())}));
   services_.push_back(MakeOverviewService(*overview_, clock_));
   services_.push_back(MakeRevocationService(*node_.records, state_.level));
-  services_.push_back(
-      MakeMaintenanceService({node_.env(), settings_, *node_.cluster, *node_.records,
-                              node_.process.config_file, node_.process.restart, *scrubber_}));
+  services_.push_back(MakeMaintenanceService(
+      {node_.env(), settings_, *node_.cluster, *node_.records, node_.process.config_file,
+       node_.process.restart, *scrubber_, node_.relay->rebuilds(), node_.process.reexecute,
+       *questions_context_}));
 }
 
 CallAuthorizer AdminServices::MakeAuthorizer() const {

@@ -4,11 +4,12 @@
 #include <signal.h>
 
 #include <atomic>
-#include <cstdio>
 #include <memory>
 
+#include <filesystem>
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/log_writer.h"
 #include "base/status.h"
 #include "node/common/guarded_clock.h"
 #include "node/config/config_reader.h"
@@ -22,10 +23,11 @@ namespace {
 
 constexpr int kFatal = 1;
 constexpr int kBadConfiguration = 2;
-constexpr int kRestart = 75;  // EX_TEMPFAIL.
+constexpr int kRestart = 75;    // EX_TEMPFAIL.
+constexpr int kReexecute = -1;  // Not an exit code.
 
 int Refuse(int code, const absl::Status& status) {
-  std::fprintf(stderr, "holdfastd: %s\n", std::string(Message(status)).c_str());
+  FinishLog(format("holdfastd: {}\n", Message(status)));
   return code;
 }
 
@@ -55,6 +57,17 @@ bool StopWasAsked(const sigset_t& signals) {
   const timespec at_once{0, 0};
   const int number = sigtimedwait(&signals, nullptr, &at_once);
   return number == SIGTERM || number == SIGINT;
+}
+
+void StartLog(const NodeSettings& settings) {
+  std::error_code error;
+  const std::filesystem::path data_dir = std::filesystem::absolute(settings.data_dir, error);
+  StartProcessLogWriter({.needed_path = std::filesystem::exists(data_dir, error)
+                                            ? data_dir
+                                            : data_dir.parent_path()});
+  ConfigureLog({.level = settings.log_level,
+                .format = settings.log_format,
+                .node = std::to_string(settings.node_id.value())});
 }
 
 void LogWarnings(const ConfigResult<NodeSettings>& config, const std::string& config_file) {
@@ -103,18 +116,28 @@ void Reload(Node& node, const NodeSettings& running, const std::string& running_
        {"needs_restart", restart.empty() ? "nothing" : restart}});
 }
 
-}  // namespace
+// Also gives up root.
+absl::Status TakeDataDirectory(const NodeSettings& settings) {
+  HOLDFAST_RETURN_IF_ERROR(EnsureDataDirectory(settings.data_dir));
+  if (settings.user.empty()) {
+    if (geteuid() == 0)
+      Log(LogLevel::kWarn, "running_as_root", {{"advice", "set `user` in the node file"}});
+    return absl::OkStatus();
+  }
+  HOLDFAST_RETURN_IF_ERROR(GiveDirectoryTo(settings.data_dir, settings.user));
+  HOLDFAST_RETURN_IF_ERROR(DropPrivileges(settings.user));
+  SetPrivateFileModes();  // With the user the kernel has changed whether we may be dumped.
+  return absl::OkStatus();
+}
 
-int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& config_text,
-              const std::string& config_file, LevelRange levels,
-              std::span<const ConsoleFile> console_files) {
+int RunNode(const ConfigResult<NodeSettings>& config, const std::string& config_text,
+            const std::string& config_file, LevelRange levels,
+            std::span<const ConsoleFile> console_files) {
   const NodeSettings& settings = config.settings;
   const sigset_t signals = BlockSignals();
   LetThreadsFinishFirst();
   SetPrivateFileModes();
-  ConfigureLog({.level = settings.log_level,
-                .format = settings.log_format,
-                .node = std::to_string(settings.node_id.value())});
+  StartLog(settings);
   LogWarnings(config, config_file);
   LogMemoryBudgets(settings);
   RaiseOpenFilesLimit();
@@ -123,29 +146,25 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
     return Refuse(kFatal, status);
   }
   std::atomic<int> exit_code{0};
-  const auto restart = [&exit_code] {
-    exit_code.store(kRestart);
-    kill(getpid(), SIGTERM);
+  const auto end_with = [&exit_code](int code) {
+    return [&exit_code, code] {
+      sigset_t pending;
+      sigpending(&pending);
+      if (sigismember(&pending, SIGTERM) == 1) return;  // An order to stop comes first.
+      exit_code.store(code);
+      kill(getpid(), SIGTERM);
+    };
   };
-  Node node(settings, ProcessClock(), levels, {config_file, restart, console_files});
+  const bool keeps_rights = settings.user.empty() || geteuid() != 0;
+  Node node(settings, ProcessClock(), levels,
+            {config_file, end_with(kRestart), console_files,
+             end_with(keeps_rights ? kReexecute : kRestart)});
   // Low ports need root, the data directory must belong to whom we become.
   if (absl::Status status = node.Bind(); !status.ok()) {
     return Refuse(IsBindFailure(status) ? kFatal : kBadConfiguration, status);
   }
-  if (absl::Status status = EnsureDataDirectory(settings.data_dir); !status.ok()) {
+  if (absl::Status status = TakeDataDirectory(settings); !status.ok())
     return Refuse(kBadConfiguration, status);
-  }
-  if (!settings.user.empty()) {
-    if (absl::Status status = GiveDirectoryTo(settings.data_dir, settings.user); !status.ok()) {
-      return Refuse(kBadConfiguration, status);
-    }
-    if (absl::Status status = DropPrivileges(settings.user); !status.ok()) {
-      return Refuse(kBadConfiguration, status);
-    }
-    SetPrivateFileModes();  // With the user the kernel has changed whether we may be dumped.
-  } else if (geteuid() == 0) {
-    Log(LogLevel::kWarn, "running_as_root", {{"advice", "set `user` in the node file"}});
-  }
   const auto give_up = [&signals] { return StopWasAsked(signals); };
   if (absl::Status status = node.Start(give_up); !status.ok()) {
     if (status.code() == absl::StatusCode::kCancelled) return exit_code.load();
@@ -160,11 +179,23 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
     if (number != SIGHUP) break;
     Reload(node, settings, config_text, config_file);
   }
-  (void)NotifySystemd("STOPPING=1");
+  const int code = exit_code.load();
+  if (code != kReexecute) (void)NotifySystemd("STOPPING=1");
   Log(LogLevel::kInfo, "stopping");
   node.Stop();
   Log(LogLevel::kInfo, "stopped");
-  return exit_code.load();
+  return code;
+}
+
+}  // namespace
+
+int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& config_text,
+              const std::string& config_file, LevelRange levels,
+              std::span<const ConsoleFile> console_files) {
+  const int code = RunNode(config, config_text, config_file, levels, console_files);
+  if (code == kReexecute) return Refuse(kRestart, RestartProcess());
+  FinishLog();
+  return code;
 }
 
 }  // namespace holdfast::node

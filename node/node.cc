@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include <numeric>
 #include "base/awaited.h"
 #include "base/log.h"
 #include "base/random.h"
@@ -14,6 +15,8 @@
 #include "node/config/listen_check.h"
 #include "node/config/process.h"
 #include "node/config/seed_policy.h"
+#include "node/inbound/health/log_watch.h"
+#include "node/inbound/health/slow_commits.h"
 #include "node/node_impl.h"
 #include "node/open_files.h"
 #include "node/outbound/delivery/attempt_edges.h"
@@ -43,6 +46,14 @@ constexpr absl::Duration kGreetingTimeout = absl::Seconds(5);
 constexpr absl::Duration kHandOverTimeout = absl::Seconds(5);
 // And so long for the last confirmations to be in the groups.
 constexpr absl::Duration kFlushConfirmsTimeout = absl::Seconds(2);
+
+// A duplicate check without an answer counts as a timeout.
+SlowCommits::Totals CommitTotals(const NodeMetrics& metrics, absl::Duration timeout) {
+  const std::vector<uint64_t> counts = metrics.commit_seconds.counts();
+  const uint64_t unanswered = metrics.replays_unanswered.value();
+  return {std::accumulate(counts.begin(), counts.end(), unanswered),
+          absl::Seconds(metrics.commit_seconds.sum()) + timeout * unanswered};
+}
 
 // The start of a gRPC server fails with kUnavailable if it cannot bind its address.
 absl::Status OfGrpcServer(const absl::Status& started) {
@@ -94,7 +105,8 @@ void Node::Impl::AnswerEarly() {
                               [this] { return Listen(); }},
       EarlyFacts{settings_.admin.socket, settings_.node_id, settings_.hostname, clock_.Now(),
                  state_.level.build().min, state_.level.build().max, nullptr,
-                 [this] { return forming_.load(); }, settings_.admin.tcp});
+                 [this] { return forming_.load(); }, settings_.admin.tcp,
+                 [this](const peer_call::Rebuild& request) { return RequestRebuild(request); }});
   node_.shutdown.Add(StopPhase::kAnnounce, [this] { node_.early->LeaveSocket(); });
   node_.room.OnWaiting([this](const std::string& why) { node_.early->OnWaiting(why); });
   node_.room.OnRemoved([this] {
@@ -113,7 +125,7 @@ absl::Status Node::Impl::OpenStoreOrWait(const std::function<bool()>& give_up) {
   if (status.ok()) status = OpenStore(*exists, give_up);
   // The cluster does not let this node begin with an empty directory.
   const bool is_refused =
-      !exists.value_or(true) && !node_.room.peers().empty() && absl::IsFailedPrecondition(status);
+      !exists.value_or(true) && !node_.room.alone() && absl::IsFailedPrecondition(status);
   const auto ends = [&] {
     // Its disk was mounted late.
     if (is_refused && node_.process.restart && NodeStoreExists(settings_, clock_).value_or(false))
@@ -121,7 +133,7 @@ absl::Status Node::Impl::OpenStoreOrWait(const std::function<bool()>& give_up) {
     return give_up();
   };
   if (is_refused || absl::IsDataLoss(status))
-    HOLDFAST_RETURN_IF_ERROR(WaitForRepair(status, absl::InfiniteDuration(), ends));
+    HOLDFAST_RETURN_IF_ERROR(WaitForRepair(status, /*may_retry=*/false, ends));
   return status;
 }
 
@@ -134,8 +146,7 @@ absl::Status Node::Impl::OpenStore(bool exists, const std::function<bool()>& giv
   };
   const auto first_nodes = [&]() -> absl::StatusOr<FirstNodes> {
     HOLDFAST_RETURN_IF_ERROR(check_seed());
-    const bool join = settings_.cluster && settings_.cluster->join;
-    if (join) return node_.room.Join(give_up);
+    if (joins()) return node_.room.Join(give_up);
     forming_.store(true);
     absl::StatusOr<FirstNodes> first = node_.room.Form(give_up);
     forming_.store(false);
@@ -154,13 +165,14 @@ absl::Status Node::Impl::OpenStore(bool exists, const std::function<bool()>& giv
     HOLDFAST_RETURN_IF_ERROR(WaitForSpace(MoreSpaceThan(too_little), give_up));
   }
   HOLDFAST_RETURN_IF_ERROR(opened.status());
+  HOLDFAST_RETURN_IF_ERROR(CheckRebuildCount(*opened->store));
   node_.store = std::move(opened->store);
   node_.shutdown.Add(StopPhase::kStorage, [this] {
     const absl::Status closed = node_.store->Close();
     if (!closed.ok()) Log(LogLevel::kError, "close_failed", {{"reason", Message(closed)}});
   });
   first_level_ = opened->first_level;
-  restarted_ = !opened->created || (settings_.cluster && settings_.cluster->join);
+  restarted_ = !opened->created || joins();
   HOLDFAST_RETURN_IF_ERROR(CheckVoters());
   if (!opened->created) HOLDFAST_RETURN_IF_ERROR(JoinAgain(give_up));
   HOLDFAST_RETURN_IF_ERROR(node_.room.SetFormed());
@@ -178,7 +190,7 @@ bool Node::Impl::Listen() {
 }
 
 absl::Status Node::Impl::JoinAgain(const std::function<bool()>& give_up) {
-  if (!settings_.cluster || !settings_.cluster->join) return absl::OkStatus();
+  if (!joins()) return absl::OkStatus();
   HOLDFAST_ASSIGN_OR_RETURN(const raft::GroupRecord record, node_.store->LoadGroup(kControlGroup));
   if (record.applied != raft::LogIndex{}) return absl::OkStatus();
   return node_.room.Join(give_up).status();
@@ -367,6 +379,10 @@ absl::Status Node::Impl::StartGroups() {
   HOLDFAST_RETURN_IF_ERROR(node_.host->Start());
   node_.relay->Serve(node_.room.gate());
   node_.cluster->Serve(node_.room.gate());
+  // A removed node with an old configuration must get no vote from a replica that is still empty.
+  const std::vector<NodeRow> rows = node_.relay->cluster().nodes();
+  if (RowOfNode(settings_.node_id, rows).rebuild.count > 0)
+    node_.room.gate().SetRemoved(RemovedNodes(rows));
   node_.room.Open(*node_.host, [this] { return MakeBeat(); });
   StartInboundChecks();
   state_.health.SetPolicyPending(true);  // Until the first tick.
@@ -408,15 +424,20 @@ void Node::Impl::AddDuties() {
       state_.health.Report({Problem::kUnappliedPolicy, "", ""});
     if (ready_owed_ && state_.health.MayAccept().ok() && ready_owed_.exchange(false)) SayReady();
   };
-  const auto links = [this](const DutyPass&) {
+  const auto links = [this, commits = SlowCommits()](const DutyPass&) mutable {
     std::string slow = node_.room.CheckPacketLoss();
     if (slow.empty())
       slow = SlowLinkWarning(node_.room.peers(), node_.room.beats().All(),
                              settings_.timing.election_min);
+    const absl::Duration timeout = settings_.timing.commit_timeout;
+    const std::string late = commits.Add(CommitTotals(state_.metrics, timeout), timeout);
+    if (slow.empty() && !node_.room.alone()) slow = late;
     state_.health.Report({Problem::kSlowLink, "", slow});
     state_.health.Report({Problem::kDuplicateNode, "", node_.room.DuplicateWarning()});
   };
-  const auto files = [this](const DutyPass&) {
+  const auto files = [this,
+                      backoff_end = clock_.SinceBoot() + crash_file_->Backoff()](const DutyPass&) {
+    state_.health.SetCrashBackoff(clock_.SinceBoot() < backoff_end);
     clock_file_->Tick();
     state_.health.Report(crash_file_->ProblemAt(clock_.Now()));
     node_.disk_watch->Look();
@@ -431,6 +452,8 @@ void Node::Impl::AddDuties() {
   env.duties.Add(
       {.name = "files", .context = env.background, .interval = kCheckInterval, .pass = files});
   node_.sts->AddDuties(env);
+  AddStoreDuties();
+  if (ProcessLogWriter() != nullptr) AddLogWatch(env, *ProcessLogWriter());
 }
 
 void Node::Impl::CheckPolicyFile() {
@@ -505,6 +528,7 @@ absl::Status Node::Impl::Start(const std::function<bool()>& give_up) {
   HOLDFAST_RETURN_IF_ERROR(OpenStoreOrWait(give_up));
   crash_file_ =
       node_.shutdown.Make<CrashFile>(StopPhase::kStorage, settings_.data_dir, clock_.Now());
+  state_.health.SetCrashBackoff(crash_file_->Backoff() > absl::ZeroDuration());
   node_.early->WaitsNoMore();
   // It may crash again before its first heartbeat.
   if (const Problem crashes = crash_file_->ProblemAt(clock_.Now()); !crashes.text.empty())

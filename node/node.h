@@ -34,6 +34,8 @@ struct NodeProcess {
   // Has the process stop the node and exit for a restart. From any thread; does not block.
   std::function<void()> restart;
   std::span<const ConsoleFile> console_files;
+  // As `restart`, but without a supervisor, if the process still has the rights of its start.
+  std::function<void()> reexecute;
 };
 
 class Node {

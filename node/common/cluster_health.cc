@@ -30,6 +30,7 @@ std::string NodeProblem(const admin::ClusterNode& node) {
   if (!node.diverged_node_ids().empty()) {
     return format("and node {} have different histories", node.diverged_node_ids(0));
   }
+  if (node.rebuild_steps_left() > 0) return "is being rebuilt";
   if (node.stalled()) return "has stalled replication";
   if (node.state() == admin::UP) return "";
   if (node.state() == admin::SILENT) return "is unreachable";
@@ -60,7 +61,8 @@ struct Voters {
 // The search below takes time exponential in this.
 constexpr size_t kJudgedVotersMax = 12;
 
-// The voters of the control group, or all nodes while it has no leader.
+// The voters of the control group with those that are being rebuilt, or all nodes while it has no
+// leader.
 std::vector<uint64_t> VoterIds(const admin::ClusterStatusResponse& cluster) {
   std::vector<uint64_t> ids;
   for (const admin::ClusterGroup& group : cluster.groups()) {
@@ -68,8 +70,12 @@ std::vector<uint64_t> VoterIds(const admin::ClusterStatusResponse& cluster) {
       if (group.group() == 0 && !member.learner()) ids.push_back(member.node_id());
     }
   }
-  if (!ids.empty()) return ids;
-  for (const admin::ClusterNode& node : cluster.nodes()) ids.push_back(node.node_id());
+  const bool is_led = !ids.empty();
+  for (const admin::ClusterNode& node : cluster.nodes()) {
+    const bool returns =
+        node.rebuild_steps_left() > 0 && std::ranges::count(ids, node.node_id()) == 0;
+    if (!is_led || returns) ids.push_back(node.node_id());
+  }
   return ids;
 }
 
@@ -95,7 +101,7 @@ Voters VotersOf(const admin::ClusterStatusResponse& cluster, uint64_t without = 
     const bool is_silent = node.state() == admin::SILENT;
     if (!node.store_only()) voters.serving |= bit;
     if (is_silent && (indirect & bit) == 0) continue;
-    if (!node.stalled()) voters.voting |= bit;
+    if (!node.stalled() && node.rebuild_steps_left() == 0) voters.voting |= bit;
     if (node.store_damaged()) voters.damaged |= bit;
     if (!HasFullDisk(node)) voters.with_room |= bit;
     if (is_silent ? node.not_ready_reason().empty() : node.state() == admin::UP)

@@ -31,6 +31,11 @@ enum class NodeMutation : uint8_t {
   kFollowClockJumps = 17,     // A node uses the system clock without a GuardedClock.
   // Found by resets of connections (tests/sim/host_resets.h).
   kSettleWithinLease = 30,  // A new leader does not wait for the previous one's lease to end.
+  // Found by rebuilds (tests/sim/mail_rebuilds.h).
+  kClearByQuorum = 40,         // A rebuild waits only for a quorum of the other members.
+  kKeepAcknowledgements = 41,  // Members remember what the old store has acknowledged.
+  kNoRebuildFence = 42,        // Members accept the messages of the old store.
+  kRebuildUnasked = 43,        // A node replaces its store without the cluster's decision.
 };
 
 }  // namespace holdfast::node

@@ -52,6 +52,7 @@ class PolicyReader {
     ReadInDoubt();
     ReadDeadLetters();
     ReadReplays();
+    ReadRebuild();
     ReadSuppressions();
     ReadOwnHosts();
     ReadInbound();
@@ -466,6 +467,13 @@ class PolicyReader {
     scope.ReadDuration("remember_for", &settings_.replays.remember_for,
                        {absl::ZeroDuration(), absl::Hours(24)});
     scope.ReadNumber("messages_max", &settings_.replays.messages_max, 1, kCountMax);
+  }
+
+  void ReadRebuild() {
+    const ConfigScope scope = root_.Nested("rebuild");
+    scope.ReadFlag("automatic", &settings_.rebuilds_automatically);
+    scope.ReadDuration("interval_min", &settings_.rebuild_interval_min,
+                       {absl::ZeroDuration(), absl::Hours(365 * 24)});
   }
 
   void ReadSuppressions() {

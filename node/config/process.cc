@@ -21,7 +21,10 @@
 #include <optional>
 #include <vector>
 
+#include <sys/auxv.h>
+#include <bit>
 #include "base/check.h"
+#include "base/log_writer.h"
 #include "base/status.h"
 #include "base/text.h"
 
@@ -180,8 +183,11 @@ absl::Status RestartProcess() {
     argv.push_back(&arguments[at]);
   }
   argv.push_back(nullptr);
+  FinishLog();
   // Ports and the store's lock are for the new program to take.
   if (close_range(3, ~0U, CLOSE_RANGE_CLOEXEC) != 0) return SystemError("close_range");
+  // By its path, if possible, so that the process keeps its name and can find later upgrades.
+  execv(std::bit_cast<const char*>(getauxval(AT_EXECFN)), argv.data());
   execv("/proc/self/exe", argv.data());
   return SystemError("execv");
 }

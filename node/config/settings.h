@@ -133,6 +133,8 @@ struct PolicySettings {
   std::map<std::string, NextHopSettings> next_hops;  // By pattern; "*" is always there.
   bool report_lost_notices = false;
   DeadLetterSettings dead_letters;
+  bool rebuilds_automatically = true;
+  absl::Duration rebuild_interval_min = absl::Hours(24);
   bool pause_when_refused = true;
   std::vector<std::string> public_addresses;  // IP addresses.
   std::string also_sign_as;                   // A domain; empty: none.

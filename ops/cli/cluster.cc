@@ -428,12 +428,14 @@ void AddCluster(CLI::App& app, Session& session) {
 }
 
 void AddNode(CLI::App& app, Session& session) {
-  CLI::App* const node = app.add_subcommand("node", "List, drain, undrain or restart nodes");
+  CLI::App* const node =
+      app.add_subcommand("node", "List, drain, undrain, restart or rebuild nodes");
   node->require_subcommand(1);
   AddNodeList(*node, session);
   AddDrain(*node, session);
   AddUndrain(*node, session);
   AddRestart(*node, session);
+  AddRebuild(*node, session);
 }
 
 }  // namespace holdfast::cli

@@ -26,6 +26,7 @@ void AddScrub(CLI::App& cluster, Session& session);
 void AddRecover(CLI::App& cluster, Session& session);
 void AddNode(CLI::App& app, Session& session);
 void AddRestart(CLI::App& node, Session& session);
+void AddRebuild(CLI::App& node, Session& session);
 void AddGrow(CLI::App& cluster, Session& session);
 void AddRenewCertificates(CLI::App& cluster, Session& session);
 void AddReplace(CLI::App& cluster, Session& session);

@@ -51,6 +51,11 @@ void AddRaiseLevel(CLI::App& cluster, Session& session) {
     if (response.before() < 4 && response.level() >= 4) {
       (session.json() ? session.err() : session.out()) << kRetentionNote;
     }
+    if (response.before() < 5 && response.level() >= 5) {
+      (session.json() ? session.err() : session.out())
+          << "note: a node whose store is lost or damaged now rebuilds it from the other nodes; "
+             "`rebuild { automatic: false }` in the policy turns that off\n";
+    }
     if (!response.done()) {
       session.Fail(
           format("timed out: {} of {} queue groups are at the new level. The change continues in "

@@ -27,6 +27,7 @@ import bench_priority
 import bench_profile
 import bench_queue
 import bench_raft
+import bench_rebuild
 import bench_relay
 import bench_rows
 import bench_search
@@ -124,6 +125,8 @@ MEASUREMENTS = {
                            {"rate": 300, "bytes": 1024, "sessions": 50, "seconds": 10, "runs": 20, "crashes": 5}),
     "links": Measurement(bench_links, "time and traffic of a large message over narrow links between the nodes",
                          {"mbit": (20, 50, 100), "round-trip": (1, 100), "bytes": 25_000_000}),
+    "rebuild": Measurement(bench_rebuild, "time until a node with a wiped disk votes again",
+                           {"messages": 10_000, "bytes": 20_000, "rate": 100}),
     "idle": Measurement(bench_idle, "CPU time of nodes that have nothing to do",
                         {"nodes": 3, "messages": 1000, "seconds": 30}),
     "raft": Measurement(bench_raft, "committed entries a second beside etcd, and what idle groups cost",

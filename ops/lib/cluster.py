@@ -20,6 +20,7 @@ QUEUE_GROUPS = 12
 # Fields of harness.NodeOptions with which a group stays where transfer() has put it, also on a busy machine.
 STEADY_LEADERS = {"overload": harness.NodeOptions.overload.replace('"12s"', '"1h"'),
                   "timers": {"election_min": "3s", "election_max": "6s"}}
+NO_REBUILDS = "rebuild { automatic: false }"  # For NodeOptions.policy_extra.
 
 
 def host_name(number):

@@ -94,6 +94,18 @@ groups:
             {{ $labels.instance }} has crashed at least three times within an hour.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/lost-node.md
 
+      - alert: HoldfastRebuildStalled
+        expr: >-
+          max by (job, node) (holdfast_rebuild_steps_left) > 0
+          and max by (job, node) (changes(holdfast_rebuild_steps_left[5m])) == 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The rebuild of node {{ $labels.node }} of {{ $labels.job }} has made no progress for 15 minutes.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/lost-node.md
+
       - alert: HoldfastReplicasDiverged
         expr: max by (job) (holdfast_peers_diverged) > 0
         for: 1m

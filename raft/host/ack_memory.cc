@@ -11,6 +11,11 @@ void AckMemory::Note(GroupId group, NodeId replica, Term term, LogIndex index) {
   newest = std::max(newest, {term, index});
 }
 
+void AckMemory::Forget(NodeId replica) {
+  MutexLock lock(mutex_);
+  std::erase_if(newest_, [replica](const auto& one) { return one.first.first == replica; });
+}
+
 std::vector<Acknowledgement> AckMemory::Of(NodeId replica) const {
   std::vector<Acknowledgement> out;
   MutexLock lock(mutex_);

@@ -41,6 +41,7 @@ class AckMemory {
  public:
   // `replica` acknowledged `index` to this node, which leads in `term`. Older news changes nothing.
   void Note(GroupId group, NodeId replica, Term term, LogIndex index);
+  void Forget(NodeId replica);
   // In the order of groups.
   std::vector<Acknowledgement> Of(NodeId replica) const;
 

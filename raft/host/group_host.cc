@@ -78,7 +78,7 @@ GroupHost::Impl::Impl(const GroupHostOptions& options, GroupHostContexts context
       sources_(std::make_shared<SnapshotSources>(
           options.snapshots, store, contexts.apply, clock,
           [mender = mender_](const BodyKey& key) { mender->MendKey(key); })),
-      intake_(options.snapshots, store, transport, *this) {
+      intake_(options.snapshots, store, transport, *this, budget_) {
   HOLDFAST_CHECK(options.self == store.identity().node) << "the store is another node's";
   if (options.mutation == HostMutation::kKeepAbandonedBodies) intake_.KeepAbandoned();
   if (options.mutation == HostMutation::kForgetRowsOfSnapshot) intake_.ForgetRows();
@@ -202,9 +202,13 @@ bool GroupHost::Impl::stopped() const {
 void GroupHost::Impl::Propose(GroupId group, Proposal proposal, ProposeCallback done) {
   absl::StatusOr<Offer> offer;
   Replica* replica = Find(group);
+  uint64_t body_bytes = 0;
+  for (const Body& body : proposal.bodies) body_bytes += body == nullptr ? 0 : body->size();
   if (replica != nullptr && !proposal.bodies.empty() && store_.BodiesWait()) {
     offer =
         absl::ResourceExhaustedError("the disk cannot keep up with writes: no new bodies for now");
+  } else if (!budget_->Take(body_bytes)) {
+    offer = absl::ResourceExhaustedError("insufficient storage: the leader's disk is full");
   } else if (replica != nullptr) {
     offer = room_.MakeOffer(*replica, proposal);
   } else {
@@ -377,7 +381,7 @@ void GroupHost::Impl::ReceiveAll(std::vector<GroupMessage> messages) {
   if (refusing_ || !started_) return;
   for (GroupMessage& one : messages) {
     if (inbox_.messages.size() >= options_.inbox_messages_max) break;
-    if (no_bodies && BringsBodies(one.message)) continue;
+    if ((no_bodies && BringsBodies(one.message)) || !budget_->Admit(one.message)) continue;
     const uint64_t bytes = EncodedBytes(one.message.entries);
     // A lone message goes in whatever its size; the transport bounds that.
     if (inbox_.message_bytes > 0 && inbox_.message_bytes + bytes > options_.inbox_bytes_max) {
@@ -434,6 +438,10 @@ void GroupHost::Impl::WithReplicas(std::function<void(Replica&)> act) {
 
 void GroupHost::Impl::Send(GroupId group, Message message) {
   if (history_.diverged().contains(message.to) || !progress_.MaySend(group, message)) return;
+  if (!message.entries.empty() && budget_->IsFull(message.to) &&
+      !budget_->PrepareForFullPeer(group, statuses_.Of(group).value_or(GroupStatus()).applied,
+                                   clock_.SinceBoot(), message))
+    return;
   history_.Stamp(group, message);
   outbox_.Add(group, std::move(message));
 }
@@ -570,7 +578,13 @@ void GroupHost::ProposeConfChange(GroupId group, const ConfChange& change, Propo
 void GroupHost::Tick() { impl_->Tick(); }
 
 std::vector<Acknowledgement> GroupHost::AcknowledgedBy(NodeId peer) const {
-  return impl_->AcknowledgedBy(peer);
+  return impl_->promises().Of(peer);
+}
+
+void GroupHost::ForgetAcknowledged(NodeId peer) { impl_->promises().Forget(peer); }
+
+void GroupHost::SetBodyBudget(uint64_t bytes, const std::set<NodeId>& full_peers) {
+  impl_->budget().Set(bytes, full_peers);
 }
 
 absl::Status GroupHost::Greeted(NodeId peer, const std::vector<Acknowledgement>& promised) {

@@ -33,6 +33,7 @@
 #include <string_view>
 #include <vector>
 
+#include <set>
 #include "base/clock.h"
 #include "base/context.h"
 #include "base/status.h"
@@ -215,6 +216,8 @@ class GroupHost {
 
   // What `peer` has promised this node as a leader's follower, for it to be told in hellos.
   std::vector<Acknowledgement> AcknowledgedBy(NodeId peer) const;
+  // For a peer that gets a new store. Call it when no group's status has the peer.
+  void ForgetAcknowledged(NodeId peer);
   // `peer` told, in a hello, what it remembers that this node promised. kDataLoss: the store has
   // forgotten that: from now on this node hears and sends nothing, and must end. Any thread.
   absl::Status Greeted(NodeId peer, const std::vector<Acknowledgement>& promised);
@@ -253,6 +256,9 @@ class GroupHost {
   void LeaveTerm(GroupId group, LeaveCallback done);
   // A drained node follows and stores, but never campaigns. All groups.
   void SetMayCampaign(bool may);
+  // The bytes of bodies that this node may still store, and the peers that store none; see
+  // BodyBudget.
+  void SetBodyBudget(uint64_t bytes, const std::set<NodeId>& full_peers);
 
   // nullopt: no such group.
   std::optional<GroupStatus> Status(GroupId group) const;

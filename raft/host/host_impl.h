@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/mutex.h"
+#include "raft/host/body_budget.h"
 #include "raft/host/body_mender.h"
 #include "raft/host/group_host.h"
 #include "raft/host/history_check.h"
@@ -43,7 +44,8 @@ class GroupHost::Impl final : public ReplicaEffects,
   void Tick();
   void Read(GroupId group, AskedRead read);
   void ReceiveAll(std::vector<GroupMessage> messages);
-  std::vector<Acknowledgement> AcknowledgedBy(NodeId peer) const { return promises_.Of(peer); }
+  AckMemory& promises() { return promises_; }
+  BodyBudget& budget() { return *budget_; }
   absl::Status Greeted(NodeId peer, const std::vector<Acknowledgement>& promised);
   absl::Status FillBodies(GroupId group, Message& message);
   absl::StatusOr<std::unique_ptr<FetchSource>> OpenFetch(NodeId peer, std::string_view request);
@@ -100,6 +102,7 @@ class GroupHost::Impl final : public ReplicaEffects,
   const StateMachineSource machine_of_;
 
   OfferRoom room_;
+  const std::shared_ptr<BodyBudget> budget_ = std::make_shared<BodyBudget>();
 
   // Filled by Start(), which sets started_; not changed afterwards.
   std::map<GroupId, std::unique_ptr<Replica>> replicas_;

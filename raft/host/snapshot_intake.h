@@ -42,8 +42,12 @@ class IntakeEffects {
 class SnapshotIntake {
  public:
   SnapshotIntake(const SnapshotOptions& options, Store& store, Transport& transport,
-                 IntakeEffects& effects)
-      : options_(options), store_(store), transport_(transport), effects_(effects) {}
+                 IntakeEffects& effects, std::shared_ptr<BodyBudget> budget)
+      : options_(options),
+        store_(store),
+        transport_(transport),
+        effects_(effects),
+        budget_(std::move(budget)) {}
 
   // ReplicaEffects.
   void Want(GroupId group, NodeId from, Term term);
@@ -86,6 +90,7 @@ class SnapshotIntake {
   Store& store_;
   Transport& transport_;
   IntakeEffects& effects_;
+  const std::shared_ptr<BodyBudget> budget_;
 
   bool stopping_ = false;
   bool keep_abandoned_ = false;

@@ -199,6 +199,7 @@ absl::Status SnapshotPull::TakeBody(const BodyRef& ref, std::string bytes) {
                       "group {}: node {} sent the wrong content for body {}.{}.{}", group_.value(),
                       source_.value(), ref.key.index, ref.key.term, ref.key.ordinal);
   }
+  if (!parts_.budget->Take(bytes.size())) return absl::ResourceExhaustedError("the disk is full");
   ++counts_.bodies_fetched;
   counts_.body_bytes_fetched += bytes.size();
   return pulled_.install->PutBody(ref.key, std::make_shared<const std::string>(std::move(bytes)));

@@ -26,6 +26,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "base/strong_id.h"
+#include "raft/host/body_budget.h"
 #include "raft/host/snapshot_codec.h"
 #include "raft/host/snapshot_options.h"
 #include "raft/host/state_machine.h"
@@ -60,6 +61,7 @@ class SnapshotPull : public std::enable_shared_from_this<SnapshotPull> {
     Transport& transport;
     const StateMachine& machine;
     bool forget_rows = false;  // HostMutation::kForgetRowsOfSnapshot.
+    std::shared_ptr<BodyBudget> budget = std::make_shared<BodyBudget>();
   };
   using Done = std::function<void(absl::StatusOr<PulledSnapshot>, const PullCounts&)>;
 

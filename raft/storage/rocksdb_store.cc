@@ -140,7 +140,8 @@ class RocksDbStore final : public Store {
   uint64_t write_number_ = 0;   // Of the newest batch.
   uint64_t durable_write_ = 0;  // Of the newest synced batch.
   uint64_t witnessed_write_ = 0;
-  absl::Duration witnessed_at_;  // Of clock_.SinceBoot().
+  absl::Duration witnessed_at_;   // Of clock_.SinceBoot().
+  absl::Duration witness_pause_;  // After a slow write of it.
 
   std::atomic<uint64_t> writes_{0};
   SyncMeter syncs_{clock_};
@@ -302,7 +303,8 @@ absl::Status RocksDbStore::Write(const std::vector<LogWrite>& writes) {
   HOLDFAST_RETURN_IF_ERROR(
       syncs_.Time(SyncMeter::Wait::kLog, [this] { return engine_->Sync("syncing the log"); }));
   durable_write_ = write_number_;
-  const bool is_due = clock_.SinceBoot() - witnessed_at_ >= options_.witness_interval;
+  const bool is_due =
+      clock_.SinceBoot() - witnessed_at_ >= std::max(options_.witness_interval, witness_pause_);
   return vote_changed || is_due ? WriteWitnessNow() : absl::OkStatus();
 }
 
@@ -554,6 +556,7 @@ absl::StatusOr<bool> RocksDbStore::CollectGarbage(GroupId group,
 }
 
 absl::Status RocksDbStore::WriteWitnessNow() {
+  const absl::Duration began = clock_.SinceBoot();
   absl::Status status = WriteWitness(*engine_->env, options_.directory, durable_write_, &syncs_);
   if (!status.ok()) {
     engine_->latch->Fail(
@@ -562,11 +565,16 @@ absl::Status RocksDbStore::WriteWitnessNow() {
   }
   witnessed_write_ = durable_write_;
   witnessed_at_ = clock_.SinceBoot();
+  // Commits wait behind its two syncs, so it may take only a tenth of a slow disk's time.
+  const absl::Duration took = witnessed_at_ - began;
+  witness_pause_ = took < absl::Milliseconds(400) ? absl::ZeroDuration()
+                                                  : std::min(10 * took, absl::Seconds(15));
   return absl::OkStatus();
 }
 
 absl::Status RocksDbStore::Witness() {
   if (engine_->latch->failed()) return engine_->Failed();
+  if (clock_.SinceBoot() - witnessed_at_ < witness_pause_) return absl::OkStatus();
   return witnessed_write_ == durable_write_ ? absl::OkStatus() : WriteWitnessNow();
 }
 
@@ -608,6 +616,7 @@ StoreCounters RocksDbStore::Counters() const {
 absl::Status RocksDbStore::Close() {
   HOLDFAST_RETURN_IF_ERROR(engine_->Sync("closing the store"));
   durable_write_ = write_number_;
+  witness_pause_ = absl::ZeroDuration();
   HOLDFAST_RETURN_IF_ERROR(Witness());
   return engine_->FlushAll();
 }

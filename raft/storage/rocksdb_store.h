@@ -59,7 +59,7 @@ struct StoreOptions {
   // one for each family but bodies, and for bodies half as many as there may be memtables.
   int flushes_max = 7;
 
-  // How old the witness may be while writes go on.
+  // How old the witness may be while writes go on. On a slow disk, up to 15 seconds.
   absl::Duration witness_interval = absl::Seconds(1);
 
   // Called once, with words for people, at the first failed write, sync or flush or the first read

@@ -14,6 +14,7 @@ namespace holdfast::raft {
 namespace {
 
 constexpr int kBackoffDoublingsMax = 16;
+constexpr absl::Duration kGoodConnectionMin = absl::Milliseconds(500);
 // Two nodes whose streams fail in one direction must not drive each other round.
 constexpr absl::Duration kHurriedAfter = absl::Milliseconds(100);
 // A host that was off answers no packet of a connect that began then, until TCP repeats it.
@@ -201,13 +202,15 @@ void GrpcLink::Run() {
       opening_ = true;
     }
     const absl::Status why = RunOnce(connection);
+    absl::Duration long_enough = environment_.options.backoff_max;
     {
       MutexLock lock(mutex_);
+      if (state_ == State::kUp) long_enough = std::min(long_enough, kGoodConnectionMin);
       open_ = nullptr;
     }
     // A connection that stood for a while was a good one. Whoever breaks it at once with every
     // message (a peer that can't read what we send) is left alone for longer and longer.
-    if (clock.SinceBoot() - begin > environment_.options.backoff_max) failures_ = 0;
+    if (clock.SinceBoot() - begin > long_enough) failures_ = 0;
     if (!Pause(why)) return;
   }
 }

@@ -31,7 +31,9 @@ class GrpcServer {
 
   // Cancels all calls and waits for their threads. Idempotent.
   void Stop();
-  void Disconnect(NodeId peer, uint64_t process_id) { streams_.Disconnect(peer, process_id); }
+  void Disconnect(NodeId peer, std::optional<uint64_t> process_id) {
+    streams_.Disconnect(peer, process_id);
+  }
   uint16_t bound_port() const;
 
  private:

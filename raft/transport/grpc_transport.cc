@@ -62,7 +62,9 @@ class GrpcTransport::Impl {
   std::unique_ptr<PeerProbe> Probe(const PeerAddress& peer) {
     return std::make_unique<GrpcProbe>(options_, credentials_, peer, handler_.Hello(peer.node));
   }
-  void Disconnect(NodeId peer, uint64_t process_id) { server_->Disconnect(peer, process_id); }
+  void Disconnect(NodeId peer, std::optional<uint64_t> process_id) {
+    server_->Disconnect(peer, process_id);
+  }
   void Stop();
   uint16_t bound_port() const { return port_; }
   std::vector<PeerCounts> Counts() const;
@@ -314,7 +316,7 @@ std::unique_ptr<PeerProbe> GrpcTransport::Probe(const PeerAddress& peer) {
   return impl_->Probe(peer);
 }
 
-void GrpcTransport::Disconnect(NodeId peer, uint64_t process_id) {
+void GrpcTransport::Disconnect(NodeId peer, std::optional<uint64_t> process_id) {
   impl_->Disconnect(peer, process_id);
 }
 

@@ -192,8 +192,8 @@ class GrpcTransport final : public Transport {
 
   // Asks which process of the node answers at that address. Does not wait.
   std::unique_ptr<PeerProbe> Probe(const PeerAddress& peer);
-  // Ends the incoming streams of one process.
-  void Disconnect(NodeId peer, uint64_t process_id);
+  // Ends the incoming streams of one process, or of all.
+  void Disconnect(NodeId peer, std::optional<uint64_t> process_id);
 
   // Breaks all streams, ends all fetches and calls, and returns when no callback runs any more.
   // Idempotent; from one thread, which isn't one of the transport's.

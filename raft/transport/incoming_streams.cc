@@ -33,10 +33,10 @@ bool IncomingStreams::Unregister(const StreamKey& key, PeerStream& stream) {
                       [&key](const auto& other) { return other.first.node == key.node; });
 }
 
-void IncomingStreams::Disconnect(NodeId peer, uint64_t process_id) {
+void IncomingStreams::Disconnect(NodeId peer, std::optional<uint64_t> process_id) {
   MutexLock lock(mutex_);
   for (const auto& [key, stream] : streams_) {
-    if (key.node == peer && key.process_id == process_id) stream->Cancel();
+    if (key.node == peer && key.process_id == process_id.value_or(key.process_id)) stream->Cancel();
   }
 }
 

@@ -29,8 +29,8 @@ class IncomingStreams {
 
   // Serves a stream from the peer's hello to its end. Returns the status to send to the peer.
   absl::Status Serve(PeerStream& stream);
-  // Ends the streams of one process.
-  void Disconnect(NodeId peer, uint64_t process_id);
+  // Ends the streams of one process, or of all.
+  void Disconnect(NodeId peer, std::optional<uint64_t> process_id);
 
  private:
   struct StreamKey {

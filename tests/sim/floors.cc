@@ -117,12 +117,12 @@ Floor NodeFloor() {
                "{} attempts in doubt, {} "
                "recipients twice, {} messages offered again, {} changes of members, {} disks lost "
                "({} emptied, {} of these put back), {} builds installed, the level raised {} "
-               "times, {} dots beside a new leader",
+               "times, {} dots beside a new leader, {} rebuilds",
                result.events, result.elected, result.crashes, result.sent, result.acknowledged,
                result.empty, result.largest, result.delivered, result.failed, result.taken,
                result.doubts, result.repeats, result.offered_again, result.changes,
                result.lost_disks, result.wiped, result.put_back, result.installs, result.raises,
-               result.overlaps),
+               result.overlaps, result.rebuilds),
         result.simulated_seconds};
   };
   floor.replay = [](const FloorArguments& arguments) {

@@ -12,8 +12,14 @@ absl::Duration HostNetwork::UpTo(absl::Duration most) {
   return most * (static_cast<double>(shared_.luck.Below(10'000)) / 10'000.0);
 }
 
+uint64_t HostNetwork::RebuildsOf(const Sent& sent) const {
+  return nodes_.at(sent.from)->rebuild_count() +
+         (nodes_.contains(sent.to) ? nodes_.at(sent.to)->rebuild_count() : 0);
+}
+
 void HostNetwork::Send(HostNode& from, NodeId to, GroupId group, raft::Message message) {
   Sent sent{from.id(), from.life(), to, group, std::move(message)};
+  sent.rebuilds = RebuildsOf(sent);
   shared_.loop.After(limits_ ? absl::ZeroDuration() : UpTo(weather_.queue_max),
                      [this, sent = std::move(sent)]() mutable { Leave(std::move(sent)); });
 }
@@ -66,7 +72,7 @@ void HostNetwork::Transmit(NodeId from, Uplink::Connection connection, uint64_t 
 
 void HostNetwork::Arrive(Sent sent) {
   const auto it = nodes_.find(sent.to);
-  if (it == nodes_.end()) return;
+  if (it == nodes_.end() || sent.rebuilds != RebuildsOf(sent)) return;
   HostNode& to = *it->second;
   if (!to.running() || IsCut(sent.from, sent.to)) return Lost(sent, /*surely=*/false);
   if (to.paused_until() > shared_.loop.now()) {  // It waits in a buffer of the kernel.

@@ -89,6 +89,7 @@ class HostNetwork {
     NodeId to;
     GroupId group;
     raft::Message message;
+    uint64_t rebuilds = 0;  // Of both nodes. No connection outlasts one.
   };
 
   // An answer that is being pulled. The source lives at `peer`, from its first piece on.
@@ -109,6 +110,7 @@ class HostNetwork {
 
   absl::Duration UpTo(absl::Duration most);
   NodeId AnyNode();
+  uint64_t RebuildsOf(const Sent& sent) const;
   void CutOff(NodeId alone);
   void CutBridge(NodeId bridge);
   // The others see the end of its connections, while some of what it had sent is still on its way.

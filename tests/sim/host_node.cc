@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include <tuple>
 #include "base/check.h"
 #include "raft/storage/late_store.h"
 
@@ -203,6 +204,26 @@ void HostNode::Wipe() {
   shared_.trace.Note("is wiped", {id().value()});
   if (!lost_image_) lost_image_ = disk_.durable();
   lost_ = true;
+}
+
+void HostNode::Rebuild(uint64_t count) {
+  shared_.trace.Note("is rebuilt", {id().value(), count});
+  old_disk_ = {std::exchange(disk_, {}), std::exchange(rebuild_count_, count)};
+  lost_image_.reset();
+  old_image_.reset();
+  lost_ = forgetful_ = false;
+  const auto created = raft::CreateSimStore(disk_, StoreOptions(), {"simulated", id()},
+                                            raft::SeedsOfCluster({}, queue_groups_));
+  HOLDFAST_CHECK(created.ok()) << created.status();
+}
+
+void HostNode::MountOldDisk() {
+  Wipe();
+  shared_.trace.Note("gets its old disk", {id().value()});
+  std::tie(disk_, rebuild_count_) = old_disk_;
+  disk_.DontFail();
+  lost_ = false;
+  forgetful_ = true;
 }
 
 void HostNode::GoBackTo(const raft::SimImage& image) {

@@ -110,6 +110,11 @@ class HostNode {
   void LoseDiskAndWitness();
   // Its disk is gone: it stays down for good, and only another node can take its place.
   void Wipe();
+  // A wiped node gets an empty store, and may start again.
+  void Rebuild(uint64_t count);
+  // The disk from before its last rebuild takes the place of the current one.
+  void MountOldDisk();
+  uint64_t rebuild_count() const { return rebuild_count_; }
   // The same, as it was at a moment that the caller kept; a witness of then tells nothing of what
   // is younger, so no witness need have overtaken it.
   void GoBackTo(const raft::SimImage& image);
@@ -196,6 +201,8 @@ class HostNode {
 
   raft::SimDisk disk_;
   std::optional<raft::SimImage> old_image_;
+  uint64_t rebuild_count_ = 0;
+  std::pair<raft::SimDisk, uint64_t> old_disk_;  // With its rebuild count.
   std::optional<raft::SimImage> lost_image_;
   bool lost_ = false;
   bool forgetful_ = false;

@@ -156,6 +156,9 @@ class MailNode::SimPeers final : public node::Peers {
   }
   void BeatSoon() override { next_beat_ = -absl::InfiniteDuration(); }
   bool alone() const override { return false; }
+  void SetRebuildCounts(const std::map<NodeId, uint64_t>& counts) override {
+    if (fence != nullptr) fence->SetRebuildCounts(counts, node_.id());
+  }
   void SetNodes(const std::vector<node::PeerChange>& changes) override { book_.SetNodes(changes); }
   std::vector<NodeId> nodes() const override {
     std::vector<NodeId> all = peers();
@@ -180,6 +183,7 @@ class MailNode::SimPeers final : public node::Peers {
   }
 
   std::function<node::PeerAnswer(const peer_call::Tunnel&, node::PeerAnswer)> watch_tunnel;
+  node::PeerGate* fence = nullptr;
 
  private:
   static node::PeerBook::Addresses FilePeers(NodeId self, const std::vector<NodeId>& peers) {
@@ -273,9 +277,13 @@ MailNode::MailNode(HostNode& node, const MailCluster& cluster, const std::vector
       gate_(cluster.timing, state_.level, node.clock()),
       peers_(std::make_unique<SimPeers>(node, peers)),
       notes_(OpenNotes(node.id(), cluster)) {
+  if (cluster.mutation != node::NodeMutation::kNoRebuildFence) peers_->fence = &gate_;
+  gate_.SetLife(/*begun=*/true, "", node.rebuild_count());
+  gate_.OnAmnesia([this](const absl::Status& why) { cluster_.on_amnesia(node_, why); });
   node::RelayOptions options;
   options.queue_groups = cluster.queue_groups;
-  const bool joined = node.voters().empty();  // It knows nothing of what was before, either.
+  // It knows nothing of what was before, either.
+  const bool joined = node.voters().empty() || node.rebuild_count() > 0;
   options.restarted =
       (node.life() > 1 || joined) && cluster.mutation != node::NodeMutation::kForgetReplays;
   // Of the first nodes those with an even number have no policy file, nor has who joins.

@@ -69,6 +69,8 @@ struct MailCluster {
   node::NodeMutation mutation = node::NodeMutation::kNone;
   // What the build on the node's machine speaks.
   std::function<node::LevelRange(NodeId)> speaks = [](NodeId) { return node::kBuildLevels; };
+  std::function<void(HostNode& node, const absl::Status& why)> on_amnesia =
+      [](HostNode&, const absl::Status&) {};
   // An attempt wants its intent recorded.
   std::function<void(HostNode& node, GroupId group)> on_intent = [](HostNode&, GroupId) {};
 };
@@ -108,6 +110,7 @@ class MailNode final : public NodeInside {
   bool leads(GroupId group) const { return state_.leaders.Leads(group); }
   const node::FeatureLevel& level() const { return state_.level; }
   node::RelayState& state() { return state_; }
+  node::PeerGate& gate() { return gate_; }
   node::HostedRecipients& recipients() { return relay_->recipients(); }
   node::TableStore& tables() { return relay_->tables(); }
   std::vector<NodeId> AllMembers() const;

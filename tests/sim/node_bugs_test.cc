@@ -35,6 +35,8 @@ TEST_P(NodeMutationTest, IsFoundBySeeds) {
   options.light_load = GetParam().first_seed == kLevels;
   options.only_resets = options.mutation == NodeMutation::kSettleWithinLease;
   options.heals = options.mutation != NodeMutation::kSkipForeign && !options.only_resets;
+  options.rebuilds = options.mutation >= NodeMutation::kClearByQuorum;
+  if (options.mutation == NodeMutation::kClearByQuorum) options.nodes = 5;
   std::string error;
   const uint64_t end = GetParam().first_seed + GetParam().seeds_max;
   for (options.seed = GetParam().first_seed; options.seed < end && error.empty(); ++options.seed) {
@@ -56,6 +58,10 @@ INSTANTIATE_TEST_SUITE_P(
         NodeBug{NodeMutation::kForgetOutcomes, "ForgetOutcomes", 10},
         NodeBug{NodeMutation::kNoLease, "NoLease", 10},
         NodeBug{NodeMutation::kSettleWithinLease, "SettleWithinLease", 50},
+        NodeBug{NodeMutation::kClearByQuorum, "ClearByQuorum", 40},
+        NodeBug{NodeMutation::kKeepAcknowledgements, "KeepAcknowledgements", 10},
+        NodeBug{NodeMutation::kNoRebuildFence, "NoRebuildFence", 20},
+        NodeBug{NodeMutation::kRebuildUnasked, "RebuildUnasked", 5},
         NodeBug{NodeMutation::kRaiseUnasked, "RaiseUnasked", 50, kLevels},
         NodeBug{NodeMutation::kSkipForeign, "SkipForeign", 300, kLevels},
         NodeBug{NodeMutation::kRaiseEarly, "RaiseEarly", 30, kLevels},

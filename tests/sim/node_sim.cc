@@ -26,6 +26,16 @@ constexpr absl::Duration kNodesToSettle = absl::Seconds(120);
 // Wall time at the beginning.
 constexpr absl::Time kBegan = absl::FromUnixSeconds(1'800'000'000);
 
+NodeSimOptions WithRebuildsBySeed(NodeSimOptions options) {
+  options.rebuilds |= options.seed >= NodeSimOptions::kRebuildsFromSeed && options.seed % 5 == 0 &&
+                      !options.partial;
+  if (!options.rebuilds) return options;
+  options.members = NodeSimOptions::Members::kStay;
+  options.light_load = true;
+  options.seconds *= 3;  // Each begins with ten seconds of silence.
+  return options;
+}
+
 // By the last digits of the seed, so that no seed of seeds.txt is affected.
 PartialKind PartialKindOf(const NodeSimOptions& options) {
   if (options.partial) return *options.partial;
@@ -38,7 +48,7 @@ PartialKind PartialKindOf(const NodeSimOptions& options) {
 }  // namespace
 
 NodeSim::NodeSim(const NodeSimOptions& options)
-    : options_(options),
+    : options_(WithRebuildsBySeed(options)),
       partial_kind_(PartialKindOf(options)),
       luck_(options.seed),
       trace_(loop_, options.trace),
@@ -86,17 +96,21 @@ NodeSim::NodeSim(const NodeSimOptions& options)
   DrawTables();
   MakeNodes(count);
   if (members_change_) BeginMembers();
+  if (options_.rebuilds) BeginRebuilds();
   if (options.pools) BeginPools();
   if (options.suppression != NodeSimOptions::Suppression::kNone) BeginSuppression();
-  if (tables_ == nullptr && suppression_ == nullptr && !options.pools) BeginLevels();
-  network_->SetApart([this](NodeId a, NodeId b) {
-    return (members_ != nullptr && members_->Apart(a, b)) ||
-           (levels_ != nullptr && levels_->Apart(a, b));
-  });
+  BeginLevels();
+  network_->SetApart(std::bind_front(&NodeSim::Apart, this));
   DrawWipes();
   DrawBadDisks();
   clocks_drift_ = options.seed >= NodeSimOptions::kDriftFromSeed && clock_luck_.OneIn(3);
   if (clocks_drift_) cluster_->timers = &timers_;
+}
+
+bool NodeSim::Apart(NodeId from, NodeId to) {
+  return (members_ != nullptr && members_->Apart(from, to)) ||
+         (levels_ != nullptr && levels_->Apart(from, to)) ||
+         (rebuilds_ != nullptr && rebuilds_->Apart(from, to));
 }
 
 void NodeSim::DrawAttempts() {
@@ -205,6 +219,7 @@ void NodeSim::BeginMembers() {
 
 // With luck of its own, as DrawMembers().
 void NodeSim::BeginLevels() {
+  if (tables_ != nullptr || suppression_ != nullptr || options_.pools || options_.rebuilds) return;
   if (options_.seed < NodeSimOptions::kLevelsFromSeed || partial_kind_ != PartialKind::kNone)
     return;
   const bool is_about_levels = options_.mutation >= node::NodeMutation::kRaiseUnasked &&
@@ -325,29 +340,6 @@ void NodeSim::JumpClock() {
   trace_.Note("clock", {node.id().value(), static_cast<uint64_t>(absl::ToInt64Milliseconds(by))});
   node.JumpClock(by);
   loop_.After(UpTo(absl::Seconds(8)), [&node, by] { node.JumpClock(-by); });
-}
-
-void NodeSim::FillDisk() {
-  HostNode& node = AnyNode();
-  if (!node.running()) return;
-  trace_.Note("full", {node.id().value()});
-  static_cast<MailNode&>(node.inside()).SetFreeBytes(luck_.Below(100'000));
-  loop_.After(UpTo(absl::Seconds(6)), [&node, life = node.life()] {
-    if (node.life() != life) return;
-    static_cast<MailNode&>(node.inside()).SetFreeBytes(uint64_t{1} << 40);
-  });
-}
-
-// It refuses writes in this life and soon in each of the next ones.
-void NodeSim::SpoilDisk() {
-  HostNode& node = AnyNode();
-  for (int time = 0; time < 4; ++time) {
-    loop_.After(absl::Seconds(2 * time), [this, &node] {
-      if (healing_) return;
-      if (node.may_start()) node.Start();
-      if (node.running()) node.disk().FailAt(luck_.Below(4), /*takes_effect=*/false);
-    });
-  }
 }
 
 absl::Duration NodeSim::UpTo(absl::Duration most) {
@@ -487,6 +479,7 @@ void NodeSim::Heal() {
     }
   }
   if (members_ != nullptr) SettleMembers();
+  if (rebuilds_ != nullptr) SettleRebuilds();
   RunUntil(loop_.now() + kCalmDown);  // Clients go on for a while.
   HandOverInOrder();
   HandOverBeyondDots();

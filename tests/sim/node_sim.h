@@ -22,6 +22,7 @@
 #include "tests/sim/mail_hosted.h"
 #include "tests/sim/mail_levels.h"
 #include "tests/sim/mail_members.h"
+#include "tests/sim/mail_rebuilds.h"
 #include "tests/sim/mail_suppression.h"
 #include "tests/sim/mail_tables.h"
 #include "tests/sim/partial_failure.h"
@@ -67,6 +68,10 @@ struct NodeSimOptions {
   // Whether live leaders' connections are reset, at the newest feature level unless the seed
   // upgrades. nullopt: HasResetsBySeed().
   std::optional<bool> resets;
+  // Stores are lost and rebuilt (MailRebuilds), instead of other disk faults, upgrades and changes
+  // of members. Also in one seed in five from kRebuildsFromSeed on.
+  bool rebuilds = false;
+  static constexpr uint64_t kRebuildsFromSeed = 20'000'000;
   // No other faults, long leases, and an `in_doubt.wait` of zero.
   bool only_resets = false;
   // False ends the run with the faults, for a bug that shows at once.
@@ -106,6 +111,7 @@ struct NodeSimResult {
   uint64_t raises = 0;    // Of the feature level.
   uint64_t raises_refused = 0;
   uint64_t tunnels = 0;
+  uint64_t rebuilds = 0;
   uint64_t overlaps = 0;  // MailChecker::overlaps().
   MailTables::Counts tables;
   MailHosted::Counts hosted;
@@ -146,6 +152,7 @@ class NodeSim {
 
   void DrawHostOptions();
   void DrawAttempts();
+  bool Apart(NodeId from, NodeId to);
   void UsePartialSettings(uint64_t nodes);
   void DrawWeather();
   void DrawRemotes();
@@ -169,6 +176,8 @@ class NodeSim {
   void BeginPools();
   void DrawResets();
   void DrawWipes();
+  void BeginRebuilds();
+  void SettleRebuilds();
   void WipeOne();
   void DriftClocks();
   void DrawBadDisks();
@@ -228,6 +237,7 @@ class NodeSim {
   std::string pool_policy_;  // Empty until the cluster's feature level allows pools.
   std::unique_ptr<MailSuppression> suppression_;  // Null: no bulk stream.
   bool healing_ = false;
+  std::unique_ptr<MailRebuilds> rebuilds_;  // Null: none.
   uint64_t limit_max_ = 0;  // Of connections at a destination, in any policy so far.
   NodeSimResult spoiled_;   // Only the counts of lost and bad disks and of clocks.
 };

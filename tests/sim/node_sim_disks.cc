@@ -2,6 +2,7 @@
 // seeds that have none of them keep their stories.
 #include <vector>
 
+#include <algorithm>
 #include "tests/sim/members_look.h"
 #include "tests/sim/node_sim.h"
 
@@ -9,10 +10,56 @@ namespace holdfast::raft_test {
 
 // With luck of its own, as DrawMembers().
 void NodeSim::DrawWipes() {
-  if (options_.seed < NodeSimOptions::kWipesFromSeed) return;
+  if (options_.seed < NodeSimOptions::kWipesFromSeed || options_.rebuilds) return;
   const bool drawn = members_change_ ? !wipe_luck_.OneIn(4) : wipe_luck_.OneIn(2);
   if (!drawn) return;
   weather_.wipe = absl::Milliseconds(static_cast<int64_t>(wipe_luck_.Between(2000, 12'000)));
+}
+
+void NodeSim::FillDisk() {
+  HostNode& node = AnyNode();
+  if (!node.running()) return;
+  trace_.Note("full", {node.id().value()});
+  static_cast<MailNode&>(node.inside())
+      .SetFreeBytes(std::max<uint64_t>(luck_.Below(100'000), 50'000) - 50'000);
+  loop_.After(UpTo(absl::Seconds(6)), [&node, life = node.life()] {
+    if (node.life() != life) return;
+    static_cast<MailNode&>(node.inside()).SetFreeBytes(uint64_t{1} << 40);
+  });
+}
+
+// It refuses writes in this life and soon in each of the next ones.
+void NodeSim::SpoilDisk() {
+  HostNode& node = AnyNode();
+  for (int time = 0; time < 4; ++time) {
+    loop_.After(absl::Seconds(2 * time), [this, &node] {
+      if (healing_) return;
+      if (node.may_start()) node.Start();
+      if (node.running()) node.disk().FailAt(luck_.Below(4), /*takes_effect=*/false);
+    });
+  }
+}
+
+void NodeSim::BeginRebuilds() {
+  cluster_->first_level = node::kBuildLevels.max;
+  // A rebuild begins only while all other nodes run, so most faults are aimed at its later steps.
+  for (absl::Duration* mean : {&weather_.crash, &weather_.outage, &weather_.bad}) *mean *= 4;
+  const auto second_failure = [this] {
+    if (wipe_luck_.OneIn(3)) return network_->CutOrMend();
+    CrashOne();
+  };
+  rebuilds_ = std::make_unique<MailRebuilds>(
+      MailRebuilds::Parts{Shared(), nodes_, second_failure, options_.mutation}, wipe_luck_.Next());
+  cluster_->on_amnesia = std::bind_front(&MailRebuilds::OnAmnesia, rebuilds_.get());
+  rebuilds_->Begin();
+}
+
+void NodeSim::SettleRebuilds() {
+  rebuilds_->Finish();
+  for (int second = 0; second < 120 && !rebuilds_->is_settled(); ++second)
+    RunUntil(loop_.now() + absl::Seconds(1));
+  if (!rebuilds_->is_settled()) checker_->Fail("a healed cluster does not regain its voter");
+  spoiled_.rebuilds = rebuilds_->rebuilds();
 }
 
 void NodeSim::WipeOne() {
@@ -37,7 +84,9 @@ void NodeSim::DriftClocks() {
 
 // With luck of its own, as DrawMembers().
 void NodeSim::DrawBadDisks() {
-  if (options_.seed < NodeSimOptions::kBadDisksFromSeed || !disk_luck_.OneIn(2)) return;
+  if (options_.seed < NodeSimOptions::kBadDisksFromSeed || options_.rebuilds ||
+      !disk_luck_.OneIn(2))
+    return;
   const auto between = [this](uint64_t low_ms, uint64_t high_ms) {
     return absl::Milliseconds(static_cast<int64_t>(disk_luck_.Between(low_ms, high_ms)));
   };

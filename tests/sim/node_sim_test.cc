@@ -66,6 +66,19 @@ TEST(NodeSimTest, KeepsItsPromisesUnderFaults) {
   }
 }
 
+TEST(NodeSimTest, RebuildsLostStores) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  uint64_t rebuilds = 0;
+  for (uint64_t number = 0; number < 4; ++number) {
+    options.seed = NodeSimOptions::kRebuildsFromSeed + 5 * number;
+    const NodeSimResult result = RunNodeSim(options);
+    ASSERT_EQ(result.error, "") << "ops/dev sim --floor node --seed " << options.seed;
+    rebuilds += result.rebuilds;
+  }
+  EXPECT_GE(rebuilds, 4);
+}
+
 TEST(NodeSimTest, KeepsWorkingDuringPartialFailures) {
   SetLogLevel(LogLevel::kError);
   NodeSimOptions options;

@@ -12,15 +12,18 @@
 #include <optional>
 #include <utility>
 
+#include <grpcpp/impl/codegen/proto_utils.h>
 #include "node/admin/core/admin_tcp.h"
 #include "node/common/version.h"
 #include "proto/admin.pb.h"
+#include "proto/maintenance.pb.h"
 
 namespace holdfast::node {
 namespace {
 
 constexpr std::string_view kStatus = "/holdfast.admin.Admin/Status";
 constexpr std::string_view kClusterStatus = "/holdfast.admin.Admin/ClusterStatus";
+constexpr std::string_view kNodeRebuild = "/holdfast.admin.Maintenance/NodeRebuild";
 
 // The socket of a running process must not be replaced.
 bool SomebodyAnswers(const std::string& path) {
@@ -65,16 +68,36 @@ std::string ClusterStatusOf(const EarlyFacts& facts) {
 // One call. It deletes itself when gRPC is done with it.
 class Reply final : public grpc::ServerGenericBidiReactor {
  public:
-  explicit Reply(const std::string& answer) {
-    const grpc::Slice slice(answer);
-    answer_ = grpc::ByteBuffer(&slice, 1);
-    StartWriteAndFinish(&answer_, grpc::WriteOptions(), grpc::Status::OK);
-  }
+  explicit Reply(const std::string& answer) { Send(answer); }
   explicit Reply(const grpc::Status& refusal) { Finish(refusal); }
+  // For NodeRebuild.
+  explicit Reply(const EarlyFacts& facts) : facts_(&facts) { StartRead(&buffer_); }
+
+  void OnReadDone(bool ok) override {
+    admin::NodeRebuildRequest asked;
+    if (!ok ||
+        !grpc::SerializationTraits<admin::NodeRebuildRequest>::Deserialize(&buffer_, &asked).ok())
+      return Finish({grpc::StatusCode::INVALID_ARGUMENT, "the request cannot be parsed"});
+    peer_call::Rebuild request;
+    request.set_actor("local");
+    request.set_reason(asked.reason());
+    request.set_again(asked.again());
+    request.set_discard(asked.discard());
+    const absl::Status status = facts_->rebuild(request);
+    if (status.ok()) return Send("");
+    Finish({static_cast<grpc::StatusCode>(status.code()), std::string(Message(status))});
+  }
   void OnDone() override { delete this; }
 
  private:
-  grpc::ByteBuffer answer_;
+  void Send(const std::string& answer) {
+    const grpc::Slice slice(answer);
+    buffer_ = grpc::ByteBuffer(&slice, 1);
+    StartWriteAndFinish(&buffer_, grpc::WriteOptions(), grpc::Status::OK);
+  }
+
+  const EarlyFacts* facts_ = nullptr;
+  grpc::ByteBuffer buffer_;
 };
 
 }  // namespace
@@ -109,6 +132,8 @@ class EarlyAdmin::Impl final : public grpc::CallbackGenericService {
       grpc::GenericCallbackServerContext* context) override {
     if (context->method() == kStatus) return new Reply(StatusOf(facts_));
     if (context->method() == kClusterStatus) return new Reply(ClusterStatusOf(facts_));
+    if (context->method() == kNodeRebuild && facts_.rebuild && context->peer().starts_with("unix:"))
+      return new Reply(facts_);
     return new Reply(grpc::Status(grpc::StatusCode::UNAVAILABLE, facts_.reason()));
   }
 

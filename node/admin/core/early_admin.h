@@ -1,12 +1,11 @@
 // node/admin/core/early_admin.h
 // EarlyAdmin serves the admin socket while the node has no store, because it is starting or waiting
-// for other nodes. `holdfast status` and `holdfast cluster status` report its progress, and all
-// other calls are refused with that reason. AdminService replaces it. The cluster's feature level
-// is in the store, so it is reported as 0 (unknown).
+// for other nodes. `holdfast status` and `holdfast cluster status` report its progress, `node
+// rebuild` works, and all other calls are refused with that reason. AdminService replaces it. The
+// cluster's feature level is in the store, so it is reported as 0 (unknown).
 //
 // Threads:  Start() and the destructor from one thread; `reason` is called on gRPC's threads.
 // Lifetime: what `reason` needs outlives it.
-// Limits:   none of its own: it reads no request.
 #pragma once
 
 #include <absl/time/time.h>
@@ -17,8 +16,10 @@
 #include <optional>
 #include <string>
 
+#include "base/status.h"
 #include "base/strong_id.h"
 #include "node/config/settings.h"
+#include "proto/peer_call.pb.h"
 
 namespace holdfast::node {
 
@@ -36,6 +37,8 @@ struct EarlyFacts {
   std::function<bool()> forming = [] { return false; };
   // Served to node certificates alone, for `holdfast enroll`: revocations are not known yet.
   std::optional<AdminTcpSettings> tcp = std::nullopt;
+  // `holdfast node rebuild`, on the socket only.
+  std::function<absl::Status(const peer_call::Rebuild&)> rebuild = nullptr;
 };
 
 class EarlyAdmin {

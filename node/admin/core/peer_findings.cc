@@ -61,6 +61,7 @@ peer_call::Absence AbsenceOf(const Problem& problem) {
   peer_call::Absence absence;
   absence.set_kind(std::string(TraitsOf(problem.kind).name));
   absence.set_text(MendUtf8(CutUtf8(problem.text, kAbsenceBytesMax / 4)));
+  absence.set_remedy(RemedyMessage(problem.remedy).SerializeAsString());
   return absence;
 }
 

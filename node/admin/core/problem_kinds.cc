@@ -32,8 +32,8 @@ constexpr ProblemTraits kProblemKinds[] = {
      ProblemTarget::NODE, "", "The node ignores a jump of its system clock", ""},
     {Problem::kSlowLink, "slow_link", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "",
-     "The link to another node loses 2 % of its packets or more, or its round trip is too long for "
-     "the election timeout",
+     "The link to another node loses 2 % of its packets or more, its round trip is too long for "
+     "the election timeout, or commits keep nearing their timeout",
      ""},
     {Problem::kUnknownAddresses, "unknown_addresses", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "",
@@ -42,6 +42,9 @@ constexpr ProblemTraits kProblemKinds[] = {
      ProblemTarget::NODE, "", "DANE is disabled, because the node cannot validate DNSSEC", ""},
     {Problem::kHistorySuspended, "history_suspended", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "The node cannot write its history", ""},
+    {Problem::kLogBlocked, "log_blocked", ProblemTraits::kOwnNode, admin::ATTENTION,
+     ProblemTarget::NODE, "", "The node's log is not read, or too slowly",
+     "Check journald, the container runtime or the log's disk. Mail is not affected."},
     {Problem::kBackupFails, "backup_fails", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "The nightly backup is due and has failed", ""},
     {Problem::kUnappliedPolicy, "unapplied_policy", ProblemTraits::kOwnNode, admin::ATTENTION,
@@ -56,13 +59,18 @@ constexpr ProblemTraits kProblemKinds[] = {
      "Check that the node is running and reachable."},
     {Problem::kStoreUnusable, "store_unusable", ProblemTraits::kNodes, admin::ATTENTION,
      ProblemTarget::NODE, "",
-     "The node is out, because its store is damaged, missing or out of date",
-     "If the store cannot be brought back, stop the node, and replace it from another one "
-     "(docs/runbooks/replace-a-node.md)."},
+     "The node is out, because its store is damaged, missing or out of date, and is not rebuilt",
+     "See docs/runbooks/lost-node.md. `node rebuild` runs on that node, `cluster replace` on "
+     "another."},
+    {Problem::kRebuilding, "rebuilding", ProblemTraits::kNodes, admin::ATTENTION,
+     ProblemTarget::NODE, "", "The node replaces its store with a copy from the other nodes",
+     "Check its disk. If this stalls, start or replace the awaited node, or run `cluster scrub`: a "
+     "body that no node has blocks its group, and the old store, if any, is kept for salvage "
+     "(docs/runbooks/lost-node.md)."},
     {Problem::kDiskFull, "disk_full", ProblemTraits::kNodes, admin::ATTENTION, ProblemTarget::NODE,
      "", "The node is out, because its disk is full",
-     "Free space outside its store, or enlarge the disk; it then continues by itself. Otherwise "
-     "replace the node."},
+     "It continues by itself when the queue has shrunk. To end this sooner, free space outside its "
+     "store, or enlarge the disk."},
     {Problem::kNodeRefused, "node_refused", ProblemTraits::kNodes, admin::ATTENTION,
      ProblemTarget::NODE, "",
      "The node's connections are refused for its clock, timers, version or history", ""},

@@ -97,7 +97,8 @@ std::vector<Problem> PauseProblems(const PolicySnapshot& policy, absl::Time now)
 std::optional<Problem> CauseOfSilence(const admin::ClusterNode& node) {
   for (const admin::NodeProblem& one : node.problems()) {
     Problem problem = ProblemOfNode(node.node_id(), one);
-    if (problem.kind == Problem::kStoreUnusable) {
+    if (problem.kind == Problem::kRebuilding) return problem;
+    if (problem.kind == Problem::kStoreUnusable && problem.remedy.verb.empty()) {
       const std::string host = node.hostname().empty() ? "HOST" : node.hostname();
       problem.remedy = {"cluster replace", {}, {{"node", problem.target}, {"new-node", host}}};
     }

@@ -11,14 +11,19 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/utf8.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/audit_note.h"
 #include "node/admin/maintenance/cluster_scrub.h"
 #include "node/admin/maintenance/installed_program.h"
 #include "node/admin/maintenance/restart_lock.h"
+#include "node/admin/maintenance/scrubber.h"
 #include "node/common/cluster_health.h"
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
+#include "node/runtime/cluster/rebuild_duties.h"
+#include "node/runtime/store/rebuild_files.h"
+#include "node/runtime/store/store_rebuild.h"
 #include "proto/maintenance.grpc.pb.h"
 
 namespace holdfast::node {
@@ -29,6 +34,7 @@ constexpr std::string_view kRestartLockName = "restart";
 constexpr uint32_t kDrainLockSeconds = 20;
 // Leadership transfers make a group look leaderless for a moment.
 constexpr absl::Duration kHealthPatience = absl::Seconds(5);
+constexpr absl::Duration kStuckBeforeRebuild = absl::Minutes(5);
 constexpr std::chrono::milliseconds kMaintenancePoll(50);
 
 absl::StatusOr<std::string> ContentOf(const std::string& path, FileText file) {
@@ -52,11 +58,18 @@ auto MembershipOf(const NodeSettings& node) {
 class MaintenanceService final : public AdminMethods<admin::Maintenance> {
  public:
   explicit MaintenanceService(MaintenanceParts parts)
-      : AdminMethods(&parts.level), parts_(std::move(parts)) {}
+      : AdminMethods(&parts.level), parts_(std::move(parts)) {
+    parts_.duties.Add({.name = "own_rebuild",
+                       .context = parts_.blocking,
+                       .interval = absl::Seconds(5),
+                       .feature = Feature::kRebuilds,
+                       .pass = [this](const DutyPass& pass) { RebuildIfNeeded(pass); }});
+  }
 
   HOLDFAST_ADMIN_METHOD(RestartLock, Lock);
   HOLDFAST_ADMIN_METHOD(RestartCheck, CheckRestart);
   HOLDFAST_ADMIN_METHOD(NodeRestart, Restart);
+  HOLDFAST_ADMIN_METHOD(NodeRebuild, Rebuild);
   HOLDFAST_ADMIN_METHOD(NodeFiles, ReadFiles);
   HOLDFAST_ADMIN_METHOD(ScrubStart, StartScrub);
   HOLDFAST_ADMIN_METHOD(ScrubStatus, ShowScrub);
@@ -161,11 +174,14 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     return absl::PermissionDeniedError(format("permission denied: node {} is not a member", id));
   }
 
-  absl::Status CheckOthers() const {
+  absl::Status CheckOthers(bool keeps_store = true) const {
     const absl::Duration until = parts_.clock.SinceBoot() + kHealthPatience;
     while (true) {
       admin::ClusterStatusResponse cluster;
       HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Status(&cluster));
+      for (admin::ClusterNode& node : *cluster.mutable_nodes()) {
+        if (!keeps_store && node.node_id() == cluster.node_id()) node.clear_store_damaged();
+      }
       std::string problem = ClusterProblem(cluster, cluster.node_id());
       if (problem.empty()) problem = WhyIndispensable(cluster, cluster.node_id());
       if (problem.empty())
@@ -177,13 +193,14 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     }
   }
 
-  absl::Status Drain(const AdminCall& call, uint32_t deadline_seconds) {
+  absl::Status Drain(const AdminCall& call, uint32_t deadline_seconds, bool keeps_store = true) {
     admin::NodeDrainRequest request;
     request.set_deadline_seconds(deadline_seconds);
     request.set_force(true);  // A restart has its own check, and ends the drain.
     admin::NodeDrainResponse left;
     HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Drain(request, call.deadline, &left));
-    if (left.done()) return CheckOthers();  // A node may have failed during the drain.
+    // A node may have failed during the drain.
+    if (left.done() || !keeps_store) return CheckOthers(keeps_store);
     return MakeStatus(absl::StatusCode::kFailedPrecondition,
                       "the node was not idle at the deadline (groups led: {}, attempts: {}, "
                       "sessions: {}); allow more time with --deadline",
@@ -219,6 +236,81 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     return absl::OkStatus();
   }
 
+  absl::Status LeaveForRebuild(const AdminCall& call, const peer_call::Rebuild& request) {
+    if (const absl::Status may = parts_.rebuilds.CheckOwn(request); !may.ok())
+      return absl::FailedPreconditionError(may.message());
+    // It may have given up the rights that a start needs.
+    if (!parts_.settings.user.empty()) HOLDFAST_RETURN_IF_ERROR(CheckSupervised());
+    HOLDFAST_RETURN_IF_ERROR(CheckInstalledProgram("", parts_.config_file, parts_.level.agreed()));
+    const uint64_t needed = parts_.health.store_bytes() + RebuildMargin(parts_.settings);
+    if (parts_.health.disk().free_bytes() < needed && !request.discard())
+      return absl::FailedPreconditionError(
+          "the disk has no room for both stores; free space, or add --discard");
+    HOLDFAST_RETURN_IF_ERROR(CheckOthers(/*keeps_store=*/false));
+    const std::string token = format("rebuild of node {}", parts_.self.value());
+    HOLDFAST_RETURN_IF_ERROR(HoldLock(call, token));
+    absl::Status status = Drain(call, 0, /*keeps_store=*/false);
+    if (status.ok()) status = HoldLock(call, token);  // The drain may have outlasted it.
+    if (status.ok()) status = WriteRebuildRequest(parts_.settings.data_dir, request);
+    if (!status.ok()) {
+      (void)parts_.cluster.Undrain();  // Fails only if the node is stopping anyway.
+      return status;
+    }
+    Log(LogLevel::kInfo, "restart_requested", {{"actor", call.actor}});
+    parts_.reexecute();
+    return absl::OkStatus();
+  }
+
+  absl::Status Rebuild(const AdminCall& call, const admin::NodeRebuildRequest& asked,
+                       admin::NodeRebuildResponse*) {
+    peer_call::Rebuild request;
+    request.set_actor(call.Audited());
+    request.set_reason(asked.reason().empty()
+                           ? "an operator asked for a rebuild"
+                           : std::string(CutUtf8(asked.reason(), kBeatTextBytesMax)));
+    request.set_again(asked.again());
+    request.set_discard(asked.discard());
+    return LeaveForRebuild(call, request);
+  }
+
+  // It cannot apply the end of the mail that fills its disk, because live bodies come first in the
+  // logs.
+  bool IsStuckWithEndedMail() {
+    const FloorState own = parts_.health.floor();
+    const auto has_far_less = [&own](const auto& one) {
+      const peer_call::Fitness& fitness = one.second.beat.fitness();
+      return fitness.has_queue_bytes() && 2 * fitness.queue_bytes() < own.queue_bytes.value_or(0);
+    };
+    if (!own.refuses_bodies || std::ranges::none_of(parts_.peers.beats().All(), has_far_less) ||
+        DiscardableBytes(parts_.settings.data_dir) < RebuildMargin(parts_.settings))
+      last_unstuck_ = parts_.clock.SinceBoot();
+    return parts_.clock.SinceBoot() - last_unstuck_ > kStuckBeforeRebuild;
+  }
+
+  bool IsDrained() const {
+    admin::ClusterStatusResponse cluster;
+    parts_.cluster.Status(&cluster).IgnoreError();  // Only counts of messages may be missing.
+    return std::ranges::any_of(cluster.nodes(), [this](const admin::ClusterNode& node) {
+      return node.node_id() == parts_.self.value() && node.state() == admin::DRAINING;
+    });
+  }
+
+  void RebuildIfNeeded(const DutyPass& pass) {
+    const admin::NodeScrub scrub = parts_.scrubber.Report();
+    peer_call::Rebuild request;
+    request.set_discard(IsStuckWithEndedMail());
+    if (request.discard()) request.set_reason("the disk is full of mail that has left the queue");
+    if (!scrub.damaged_files().empty() && !scrub.running())
+      request.set_reason("the store is damaged: " + scrub.damaged_files(0));
+    // The restart would end an operator's drain.
+    if (request.reason().empty() || parts_.peers.alone() || IsDrained()) return;
+    const absl::Time deadline =
+        parts_.clock.Now() + parts_.settings.timing.drain_deadline + 3 * kHealthPatience;
+    const absl::Status left = LeaveForRebuild({"holdfastd", deadline}, request);
+    if (!left.ok()) Log(LogLevel::kWarn, "rebuild_waits", {{"reason", Message(left)}});
+    pass.RunAgainIn(absl::Seconds(30));
+  }
+
   absl::Status ReadFiles(const AdminCall& call, const admin::NodeFilesRequest&,
                          admin::NodeFilesResponse* files) {
     const std::string& config = parts_.config_file;
@@ -245,6 +337,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
   }
 
   const MaintenanceParts parts_;
+  absl::Duration last_unstuck_ = parts_.clock.SinceBoot();  // Used only by the duty.
 };
 
 }  // namespace

@@ -1,5 +1,6 @@
 // node/admin/maintenance/maintenance_service.h
-// The Maintenance service of proto/maintenance.proto. It never installs software.
+// The Maintenance service of proto/maintenance.proto. It never installs software. It also has the
+// node rebuilt when its scrub finds a file that cannot be repaired.
 // Threads: called on gRPC's threads, which wait here. Lifetime: the parts outlive it.
 #pragma once
 
@@ -23,6 +24,7 @@ class Service;
 namespace holdfast::node {
 
 class Scrubber;
+class RebuildDuties;
 
 struct MaintenanceParts : NodeEnv {
   const NodeSettings& settings;
@@ -32,6 +34,9 @@ struct MaintenanceParts : NodeEnv {
   // Makes the process stop and exit for a restart. Does not block.
   std::function<void()> restart;
   Scrubber& scrubber;
+  const RebuildDuties& rebuilds;
+  std::function<void()> reexecute;  // See NodeProcess.
+  Context& blocking;                // For a duty that drains the node.
 };
 
 std::unique_ptr<grpc::Service> MakeMaintenanceService(MaintenanceParts parts);

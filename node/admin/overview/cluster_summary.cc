@@ -24,7 +24,9 @@ std::set<uint64_t> NotVoting(const Cluster& cluster) {
   std::set<uint64_t> none;
   for (const admin::ClusterGroup& group : cluster.groups()) {
     if (group.group() != 0 || group.members().empty()) continue;
-    for (const admin::ClusterNode& node : cluster.nodes()) none.insert(node.node_id());
+    for (const admin::ClusterNode& node : cluster.nodes()) {
+      if (node.rebuild_steps_left() == 0) none.insert(node.node_id());
+    }
     for (const admin::ClusterMember& member : group.members()) {
       if (!member.learner()) none.erase(member.node_id());
     }
@@ -151,6 +153,7 @@ MemberProblemList ListProblems(const admin::ClusterNode& node, absl::Duration si
   bool has_unexplained_refusal = node.state() == admin::NOT_READY && !node.store_only();
   if (std::optional<Problem> cause = CauseOfSilence(node)) {
     list.limiting.push_back(*std::move(cause));
+    has_unexplained_refusal = false;
   } else if (node.stalled() && node.diverged_node_ids().empty()) {
     add(Problem::kReplicationStalled,
         format("{}replication is stalled", node.state() == admin::UP ? "" : "refuses mail; "),
@@ -165,6 +168,7 @@ MemberProblemList ListProblems(const admin::ClusterNode& node, absl::Duration si
     add(Problem::kNodeDrained, "drained", "node undrain");
   }
   for (Problem& one : ReportedProblems(node)) {
+    if (one.kind == Problem::kRebuilding || one.kind == Problem::kDiskFull) continue;  // The cause.
     // Of its last heartbeat, only what may explain the silence still matters.
     if (is_silent && one.kind != Problem::kCrashes && one.kind != Problem::kStoreDamage) continue;
     const bool refuses = one.kind == Problem::kNoSecretsKey || one.kind == Problem::kSessionsFull;
@@ -253,7 +257,8 @@ void SummarizeNodes(const Cluster& cluster, absl::Time now, admin::OverviewRespo
     look.set_hostname(node.hostname());
     look.set_state(node.store_only() ? "store-only" : "accepts mail");
     if (!limiting.empty())
-      look.set_state(CauseOfSilence(node) ? "no heartbeat" : limiting.front().text);
+      look.set_state(node.state() == admin::SILENT && CauseOfSilence(node) ? "no heartbeat"
+                                                                           : limiting.front().text);
     look.set_mood(limiting.empty() ? admin::WELL : mood);
     look.set_version(node.version());
     look.set_groups_led(node.groups_led());

@@ -94,7 +94,9 @@ void LoadScore::Smooth(const LoadSample& sample, absl::Duration elapsed) {
     smooth_[i] += (cut - smooth_[i]) * share;
     state_.parts[i] = static_cast<uint32_t>(std::llround(smooth_[i]));
     if (higher(i, state_.part)) state_.part = part;
-    if (MayRefuse(part) && higher(i, state_.refuse_part)) state_.refuse_part = part;
+    const bool is_tolerated = part == LoadPart::kSync && !sample.sync_may_refuse;
+    if (MayRefuse(part) && !is_tolerated && higher(i, state_.refuse_part))
+      state_.refuse_part = part;
   }
   state_.permille = state_.parts[static_cast<size_t>(state_.part)];
 }

@@ -69,6 +69,8 @@ struct LoadSample {
   absl::Duration due_age;
   // Reserve against what is left, 0 to 1: at 1 no mail is taken any more.
   double space_used = 0;
+  // False: commits succeed in time, and no other node is better. Refusing mail would not help then.
+  bool sync_may_refuse = true;
 };
 
 struct LoadState {

@@ -39,6 +39,16 @@ TEST(LoadScoreTest, TheHighestPartIsTheScoreAndIsNamed) {
   EXPECT_EQ(NameOf(state.part), "fsync");
 }
 
+TEST(LoadScoreTest, SlowSyncsRefuseMailOnlyIfThatHelps) {
+  LoadScore score({});
+  LoadSample sample = Syncs(700);
+  int second = 0;
+  EXPECT_TRUE(Feed(score, sample, second, 20).refusing);
+  sample.sync_may_refuse = false;
+  EXPECT_FALSE(Feed(score, sample, second, 1).refusing);
+  EXPECT_TRUE(score.state().overloaded);
+}
+
 TEST(LoadScoreTest, EachPartCanOverloadTheNode) {
   const auto part_of = [](const std::function<void(LoadSample&)>& set) {
     LoadSample sample;

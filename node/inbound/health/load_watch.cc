@@ -62,6 +62,8 @@ LoadSample LoadWatch::Measure(absl::Duration now) {
   }
   sample.cpu_wait = cpu_wait_.TakeWorst(now - std::exchange(last_sample_, now));
   sample.sync_latency = SyncLatency();
+  // An entry waits for the sync in progress, and then for its own.
+  sample.sync_may_refuse = better_elsewhere_ || 2 * sample.sync_latency >= options_.commit_timeout;
   sample.memory_used = parts_.memory_used();
   sample.due_age = DueAge(now);
   const DiskBudget& disk = parts_.health.disk();
@@ -122,7 +124,8 @@ void LoadWatch::Judge(const std::vector<VoterReport>& voters,
   const LoadState load = state();
   parts_.health.SetOverloaded(load.refusing ? load.refuse_reason : "",
                               load.refuse_part == LoadPart::kMemory);
-  const bool turn_away = load.refusing && BetterElsewhere(options_.self, voters);
+  better_elsewhere_ = BetterElsewhere(options_.self, voters);
+  const bool turn_away = load.refusing && better_elsewhere_;
   if (std::exchange(turned_away_, turn_away) != turn_away) {
     parts_.turn_away(turn_away ? "This node is overloaded" : "");
   }

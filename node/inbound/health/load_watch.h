@@ -58,6 +58,7 @@ class LoadWatch {
     absl::Duration tick;
     LoadOptions load;
     ClockOptions clock;
+    absl::Duration commit_timeout = absl::Seconds(5);
   };
 
   LoadWatch(const Parts& parts, const Options& options);
@@ -101,6 +102,7 @@ class LoadWatch {
   absl::Duration last_latency_;  // Of syncs, as they ended last.
   bool space_short_ = false;
   bool turned_away_ = false;
+  bool better_elsewhere_ = false;
 
   mutable Mutex mutex_;
   LoadScore score_ ABSL_GUARDED_BY(mutex_);

@@ -38,6 +38,7 @@ struct AttemptRecipient {
   smtp::TransactionRecipient recipient;
   // If set, the recipient gets a transaction of its own.
   std::shared_ptr<const RecipientTokens> tokens = nullptr;
+  bool was_refused_by_avoided_host = false;  // In the last attempt.
 };
 
 // Whose word a message has: only mail of our own clients is signed.

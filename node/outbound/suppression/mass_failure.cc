@@ -120,12 +120,14 @@ absl::Time EvidenceNeededFrom(const UserEvidence& all, absl::Time now) {
 
 std::span<const RefusedRecipient> BrokenEpisode(const UserEvidence& all, absl::Time now) {
   const std::span<const RefusedRecipient> run = LastRun(all, now);
-  if (run.size() < kMassFailureRecipientsMin) return {};
+  const auto fresh =
+      static_cast<size_t>(std::ranges::count(run, false, &RefusedRecipient::is_repeat));
+  if (fresh < kMassFailureRecipientsMin) return {};
   const absl::Time from = EvidenceNeededFrom(all, now);
   const auto before = std::span(all.refusals).first(all.refusals.size() - run.size());
   const auto refused = static_cast<size_t>(std::count_if(
       before.begin(), before.end(), [from](const auto& one) { return one.at >= from; }));
-  if (run.size() * CountBetween(all.deliveries, from) < kUnexplainedRunFactor * refused) return {};
+  if (fresh * CountBetween(all.deliveries, from) < kUnexplainedRunFactor * refused) return {};
   return run;
 }
 
@@ -150,6 +152,7 @@ void PutRefusal(const command::PendingSuppression& pending, TableBatch& batch) {
     row.set_next_hop(pending.next_hop());
     row.set_host(pending.host());
     row.set_host_name(pending.host_name());
+    row.set_is_repeat(pending.is_repeat());
     row.set_has_other_hosts(pending.has_other_hosts());
   }
   const std::string key =
@@ -211,7 +214,7 @@ absl::StatusOr<ScopeEvidence> ReadEvidence(const TableReader& tables, std::strin
       refusals.push_back(
           {first, stored.key.substr(user_end + 1), name, row.sender(),
            Receiver{row.destination(), row.next_hop(), row.host(), row.has_other_hosts()},
-           row.host_name()});
+           row.host_name(), row.is_repeat()});
     }
     return absl::OkStatus();
   };

@@ -74,6 +74,8 @@ struct RefusedRecipient {
   std::string sender = {};
   Receiver receiver = {};
   std::string host_name = {};  // "mx1.example.net [192.0.2.1]:25"
+  // Its first refusal was deferred. Such recipients are retried together, without the valid ones.
+  bool is_repeat = false;
 };
 
 // About one user's mail, or everybody's, in one scope. All lists are ascending in time.
@@ -107,8 +109,9 @@ struct RefusalEpisode {
 RefusalEpisode LastEpisode(const UserEvidence& user, std::span<const absl::Time> all_deliveries,
                            absl::Time now);
 
-// The refusals since the last delivery, if they show that the receiver is broken: at least 20,
-// and far more than its earlier mix of refusals and deliveries would explain. Otherwise empty.
+// The refusals since the last delivery, if they show that the receiver is broken: at least 20
+// that are no repeats, and far more than its earlier mix of refusals and deliveries would explain.
+// Otherwise empty.
 std::span<const RefusedRecipient> BrokenEpisode(const UserEvidence& all, absl::Time now);
 // BrokenEpisode() does not need the refusals before this time.
 absl::Time EvidenceNeededFrom(const UserEvidence& all, absl::Time now);

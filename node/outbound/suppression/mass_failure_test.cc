@@ -61,7 +61,8 @@ size_t BrokenAfter(std::string_view events) {
   absl::Time now = absl::UnixEpoch();
   for (const char event : events) {
     now += event == '_' ? absl::Minutes(10) : absl::Milliseconds(10);
-    if (event == 'r') all.refusals.push_back({now});
+    if (event == 'r' || event == 'R')
+      all.refusals.push_back({.at = now, .is_repeat = event == 'R'});
     if (event == 'd') all.deliveries.push_back(now);
   }
   if (all.deliveries.size() >= kDeliveriesKept) {
@@ -84,6 +85,14 @@ TEST(MassFailureTest, AReceiverIsBrokenFromItsLastDeliveryOn) {
   EXPECT_EQ(BrokenAfter(many + "d" + many), 0);
   EXPECT_EQ(BrokenAfter(many + "d_" + many), 30);
   EXPECT_EQ(BrokenAfter(many + "_______r"), 0);
+}
+
+TEST(MassFailureTest, RetriesOfDeferredRefusalsBelongToAnEpisodeButBeginNone) {
+  const std::string first = Repeated("r", 30);
+  const std::string retries = Repeated("R", 60);
+  EXPECT_EQ(BrokenAfter(first + Repeated("d", 30) + retries), 0);
+  EXPECT_EQ(BrokenAfter(first + "d_" + retries), 0);
+  EXPECT_EQ(BrokenAfter(first + retries), 90);
 }
 
 TEST(MassFailureTest, NoShareOfBadAddressesLooksLikeABrokenReceiverOrHidesOne) {

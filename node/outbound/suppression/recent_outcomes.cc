@@ -35,7 +35,6 @@ void RecentOutcomes::Pair::Count(const Attempt& attempt, absl::Duration now) {
 bool RecentOutcomes::Pair::BeginWait(bool is_domain, absl::Duration now) {
   // A bad list is paused at a domain, but not at a host that accepts others.
   if (!is_domain && (!unknown.all() || now < last_delivery + absl::Seconds(1))) {
-    if (now < verdict_by) cleared = now;
     verdict_by = -absl::InfiniteDuration();
     return false;
   }
@@ -81,12 +80,6 @@ void RecentOutcomes::Add(const Receiver& receiver, const std::string& user, cons
   Pair& domain = Use({receiver.domain, user});
   domain.recipients = 0;
   domain.verdict_by = -absl::InfiniteDuration();
-}
-
-bool RecentOutcomes::WasCleared(const std::string& host, absl::Duration now) const {
-  MutexLock lock(mutex_);
-  const auto found = pairs_.find(FlowOf({.host = host}));
-  return found != pairs_.end() && now < found->second.cleared + absl::Minutes(1);
 }
 
 void RecentOutcomes::SetHasOtherHosts(const std::string& host, bool has_others) {

@@ -46,9 +46,6 @@ class RecentOutcomes {
   // domain's bulk mail waits, and a host's refusals are deferred. Otherwise a fast receiver would
   // bounce the whole list before the pause begins.
   bool AwaitsVerdict(const Flow& flow, absl::Duration now) const;
-  // True for a minute after a delivery has ended that wait for a host. The deferred recipients then
-  // come in a row, which says nothing about the host.
-  bool WasCleared(const std::string& host, absl::Duration now) const;
   // The times of the last kDeliveriesKept deliveries of each user, ascending.
   std::map<std::string, std::vector<int64_t>> DeliveriesTo(const std::string& list) const;
 
@@ -65,7 +62,6 @@ class RecentOutcomes {
     size_t recipients = 0;                           // Since the last wait.
     absl::Duration verdict_by = -absl::InfiniteDuration();
     absl::Duration last_delivery = -absl::InfiniteDuration();
-    absl::Duration cleared = -absl::InfiniteDuration();
     absl::Duration next_trial = absl::InfiniteDuration();
     std::string refused_domain;  // Of a host since its last delivery; "*" for several.
     bool has_other_hosts = false;

@@ -26,6 +26,15 @@ NodeRow ReadNodeRow(std::string_view value) {
   row.address = in.Text();
   row.replaces = NodeId(in.Number());
   row.token = in.Text();
+  if (in.at_end()) return row;
+  row.rebuild.phase = static_cast<RebuildRow::Phase>(in.Number());
+  row.rebuild.count = in.Number();
+  row.rebuild.token = in.Text();
+  row.rebuild.began_us = static_cast<int64_t>(in.Number());
+  row.rebuild.reason = in.Text();
+  for (std::set<NodeId>* nodes : {&row.rebuild.members, &row.rebuild.awaited}) {
+    for (uint64_t left = in.Number(); left > 0; --left) nodes->emplace(in.Number());
+  }
   return row;
 }
 
@@ -64,14 +73,75 @@ uint64_t ControlNodes::Version() const {
 
 void ControlNodes::Put(const NodeRow& row) {
   tables_.Put(kVersionKey, RowWriter().Number(Version() + 1).row());
-  tables_.Put(KeyOf(row.node.value()),
-              RowWriter()
-                  .Number(row.node.value())
-                  .Number((row.removed ? kRemoved : 0) | (row.odd_voters ? kOddVoters : 0))
-                  .Text(row.address)
-                  .Number(row.replaces.value())
-                  .Text(row.token)
-                  .row());
+  Write(row);
+}
+
+void ControlNodes::Write(const NodeRow& row) {
+  RowWriter out;
+  out.Number(row.node.value())
+      .Number((row.removed ? kRemoved : 0) | (row.odd_voters ? kOddVoters : 0))
+      .Text(row.address)
+      .Number(row.replaces.value())
+      .Text(row.token);
+  if (const RebuildRow& rebuild = row.rebuild; rebuild.count > 0) {
+    out.Number(static_cast<uint64_t>(rebuild.phase))
+        .Number(rebuild.count)
+        .Text(rebuild.token)
+        .Number(static_cast<uint64_t>(rebuild.began_us))
+        .Text(rebuild.reason);
+    for (const std::set<NodeId>* nodes : {&rebuild.members, &rebuild.awaited}) {
+      out.Number(nodes->size());
+      for (const NodeId node : *nodes) out.Number(node.value());
+    }
+  }
+  tables_.Put(KeyOf(row.node.value()), out.row());
+}
+
+void ControlNodes::RestartRebuilds(const NodeRow& changed) {
+  for (NodeRow& row : All()) {
+    RebuildRow& rebuild = row.rebuild;
+    if (rebuild.awaited.empty()) continue;
+    rebuild.members.insert(changed.node);
+    if (changed.removed) rebuild.members.erase(changed.node);
+    rebuild.phase = RebuildRow::Phase::kFencing;
+    rebuild.awaited = rebuild.members;
+    Write(row);
+  }
+}
+
+ControlVerdict ControlNodes::Rebuild(const command::RebuildNode& step) {
+  using Phase = RebuildRow::Phase;
+  using Step = command::RebuildNode;
+  NodeRow row = RowOfNode(NodeId(step.node_id()), All());
+  RebuildRow& rebuild = row.rebuild;
+  if (row.removed) return ControlVerdict::kUnknownNode;
+  // Only BEGIN has a new token.
+  if ((step.step() == Step::BEGIN) == (step.token() == rebuild.token))
+    return ControlVerdict::kApplied;
+  if (step.expected_list_version() != Version() + 1) return ControlVerdict::kListChanged;
+  if (step.step() == Step::BEGIN) {
+    std::set<NodeId> members;
+    for (const uint64_t id : step.member_ids()) members.emplace(id);
+    rebuild = {Phase::kFencing, rebuild.count + 1, step.token(), step.stamped_us(),
+               step.reason(),   members,           members};
+    row.token.clear();
+    row.odd_voters = false;
+    Put(row);
+    return ControlVerdict::kApplied;
+  }
+  const auto completes = [&](Phase phase) {
+    if (rebuild.phase != phase) return false;
+    rebuild.awaited.erase(NodeId(step.reporter_id()));
+    return rebuild.awaited.empty();
+  };
+  if (step.step() == Step::FENCED && completes(Phase::kFencing)) {
+    rebuild.phase = Phase::kClearing;
+    rebuild.awaited = rebuild.members;
+  }
+  if (step.step() == Step::CLEARED && completes(Phase::kClearing)) rebuild.phase = Phase::kJoining;
+  if (step.step() == Step::FINISHED && completes(Phase::kJoining)) rebuild.phase = Phase::kNone;
+  Write(row);
+  return ControlVerdict::kApplied;
 }
 
 ControlVerdict ControlNodes::Add(const command::AddNode& add) {
@@ -87,19 +157,23 @@ ControlVerdict ControlNodes::Admit(const command::AdmitNode& admit) {
   NodeRow row = ReadNodeRow(*value);
   if (row.removed) return ControlVerdict::kUnknownNode;
   if (!row.token.empty() && row.token != admit.token()) return ControlVerdict::kOtherToken;
+  if (row.rebuild.count > 0 && (row.rebuild.token != admit.token() || !row.rebuild.awaited.empty()))
+    return ControlVerdict::kOtherToken;
   row.token = admit.token();
   Put(row);
+  RestartRebuilds(row);
   return ControlVerdict::kApplied;
 }
 
 ControlVerdict ControlNodes::Remove(const command::RemoveNode& remove) {
   const uint64_t expected = remove.expected_list_version();
   if (expected != 0 && expected != Version() + 1) return ControlVerdict::kListChanged;
-  const std::optional<std::string> value = tables_.Get(KeyOf(remove.node_id()));
-  NodeRow row = value ? ReadNodeRow(*value) : NodeRow{NodeId(remove.node_id()), false, "", {}, ""};
+  NodeRow row = RowOfNode(NodeId(remove.node_id()), All());
   if (!row.removed && IsReplacing(row.node, All())) return ControlVerdict::kReplacing;
   row.removed = true;
+  row.rebuild = {};
   Put(row);
+  RestartRebuilds(row);
   return ControlVerdict::kApplied;
 }
 
@@ -110,6 +184,19 @@ std::vector<NodeRow> ControlNodes::All() const {
     return true;
   });
   return rows;
+}
+
+NodeRow RowOfNode(NodeId node, const std::vector<NodeRow>& rows) {
+  const NodeRow* const row = Find(node, rows);
+  return row != nullptr ? *row : NodeRow{node, false, "", {}, ""};
+}
+
+std::map<NodeId, uint64_t> RebuildCounts(const std::vector<NodeRow>& nodes) {
+  std::map<NodeId, uint64_t> counts;
+  for (const NodeRow& row : nodes) {
+    if (row.rebuild.count > 0) counts[row.node] = row.rebuild.count;
+  }
+  return counts;
 }
 
 std::set<NodeId> RemovedNodes(const std::vector<NodeRow>& nodes) {

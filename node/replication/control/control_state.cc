@@ -142,6 +142,25 @@ bool KnowsTableChange(const command::ChangeTables& change) {
          std::all_of(change.lists().begin(), change.lists().end(), knows_list);
 }
 
+// Fills `audit` if the step begins a phase.
+ControlVerdict ApplyRebuild(const command::RebuildNode& step, ControlNodes& nodes,
+                            command::Audit* audit) {
+  constexpr const char* kPhases[] = {"finished", "began", "fenced the old store",
+                                     "cleared all groups"};
+  const NodeId node(step.node_id());
+  const RebuildRow before = RowOfNode(node, nodes.All()).rebuild;
+  const ControlVerdict verdict = nodes.Rebuild(step);
+  const RebuildRow after = RowOfNode(node, nodes.All()).rebuild;
+  if (after.phase == before.phase && after.count == before.count) return verdict;
+  audit->set_actor(step.actor());
+  audit->set_verb("node rebuild");
+  audit->set_reason(step.reason());
+  audit->set_detail(format("node {}: rebuild {} {}", node.value(), after.count,
+                           kPhases[static_cast<size_t>(after.phase)]));
+  audit->set_stamped_us(step.stamped_us());
+  return verdict;
+}
+
 bool IsRise(const command::RaiseFeatureLevel& raise, uint32_t current, uint64_t list_version) {
   return raise.expected_level() == current && raise.level() > current &&
          raise.expected_list_version() == list_version + 1;
@@ -165,6 +184,9 @@ bool ControlState::Knows(const command::Command& command) {
       return !HasUnknownFields(command.admit_node());
     case command::Command::kRemoveNode:
       return !HasUnknownFields(command.remove_node());
+    case command::Command::kRebuildNode:
+      return !HasUnknownFields(command.rebuild_node()) &&
+             command::RebuildNode::Step_IsValid(command.rebuild_node().step());
     case command::Command::kRaiseFeatureLevel:
       return !HasUnknownFields(command.raise_feature_level());
     case command::Command::kSetRecords:
@@ -194,6 +216,7 @@ ControlResult ControlState::ApplyKind(const command::Command& command, int64_t i
     case command::Command::kAddNode:
     case command::Command::kAdmitNode:
     case command::Command::kRemoveNode:
+    case command::Command::kRebuildNode:
       return ApplyNodes(command, index);
     case command::Command::kRaiseFeatureLevel:
       return ApplyLevel(command.raise_feature_level(), index);
@@ -232,6 +255,8 @@ ControlResult ControlState::ApplyNodes(const command::Command& command, int64_t 
     audit.set_reason(remove.reason());
     audit.set_detail(format("node {}", remove.node_id()));
     audit.set_stamped_us(remove.stamped_us());
+  } else if (command.has_rebuild_node()) {
+    result.verdict = ApplyRebuild(command.rebuild_node(), nodes, &audit);
   } else {
     result.verdict = nodes.Admit(command.admit_node());
   }

@@ -52,6 +52,7 @@ enum class Feature : uint32_t {
   kDoubtfulRefusals = 5,
   kHostMassFailures = 5,  // Mass failures across domains and senders, and avoided hosts.
   kSetAsideEvents = 5,
+  kRebuilds = 5,
   kPauseEvidence = 5,  // The last three members of PauseTest.
   kStoredRules = 5,    // A recipient's row names the rule that deferred it.
 };

@@ -30,6 +30,11 @@ uint64_t DiskBudget::Room() const {
   return RoomLocked();
 }
 
+uint64_t DiskBudget::RoomAbove(uint64_t floor_bytes) const {
+  MutexLock lock(mutex_);
+  return (free_bytes_ - std::min(free_bytes_, floor_bytes + unflushed_bytes_)) / kDiskBytesPerByte;
+}
+
 std::optional<DiskBudget::Reservation> DiskBudget::TryReserve(uint64_t bytes) {
   MutexLock lock(mutex_);
   if (RoomLocked() < bytes) return std::nullopt;

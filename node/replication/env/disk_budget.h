@@ -61,6 +61,8 @@ class DiskBudget {
   std::optional<Reservation> TryReserve(uint64_t bytes);
   // Message bytes that could be reserved now.
   uint64_t Room() const;
+  // Bytes of bodies from any source that fit above `floor_bytes`, by the last look.
+  uint64_t RoomAbove(uint64_t floor_bytes) const;
 
   // As last seen.
   uint64_t free_bytes() const;

@@ -71,6 +71,16 @@ std::string NodeHealth::cannot_replicate() const {
   return cannot_replicate_;
 }
 
+void NodeHealth::SetFloor(const FloorState& floor) {
+  MutexLock lock(mutex_);
+  floor_ = floor;
+}
+
+FloorState NodeHealth::floor() const {
+  MutexLock lock(mutex_);
+  return floor_;
+}
+
 void NodeHealth::SetBackup(BackupHealth backup) {
   MutexLock lock(mutex_);
   backup_ = std::move(backup);

@@ -31,6 +31,13 @@ struct BackupHealth {
   std::string warning = {};  // Empty unless a backup is due and has failed.
 };
 
+// As in peer_call::Fitness.
+struct FloorState {
+  bool below_floor = false;
+  bool refuses_bodies = false;
+  std::optional<uint64_t> queue_bytes = {};
+};
+
 class NodeHealth {
  public:
   NodeHealth(const LeaderTable& leaders, uint64_t disk_reserve_bytes)
@@ -77,6 +84,14 @@ class NodeHealth {
   // The scrub has found a damaged file, so the node does not count towards fault tolerance.
   void SetFileDamaged(bool damaged) { file_damaged_.store(damaged, std::memory_order_relaxed); }
   bool file_damaged() const { return file_damaged_.load(std::memory_order_relaxed); }
+  void SetFloor(const FloorState& floor);
+  FloorState floor() const;
+  // About what a copy of this node's store needs.
+  void SetStoreBytes(uint64_t bytes) { store_bytes_ = bytes; }
+  uint64_t store_bytes() const { return store_bytes_; }
+  // See CrashFile::Backoff().
+  void SetCrashBackoff(bool waits) { crash_backoff_ = waits; }
+  bool crash_backoff() const { return crash_backoff_; }
   void SetBackup(BackupHealth backup);
   BackupHealth backup() const;
   // A milter that the policy requires is down. Only Ready() reports it: the node still accepts mail
@@ -112,6 +127,8 @@ class NodeHealth {
   std::atomic<bool> sessions_full_{false};
   std::atomic<bool> commits_stuck_{false};
   std::atomic<bool> file_damaged_{false};
+  std::atomic<bool> crash_backoff_{false};
+  std::atomic<uint64_t> store_bytes_{0};
   mutable Mutex mutex_;
   std::string starting_why_ ABSL_GUARDED_BY(mutex_);
   std::string space_short_ ABSL_GUARDED_BY(mutex_);
@@ -121,6 +138,7 @@ class NodeHealth {
   std::map<Problem::Kind, Problem> problems_ ABSL_GUARDED_BY(mutex_);
   std::string cannot_replicate_ ABSL_GUARDED_BY(mutex_);
   BackupHealth backup_ ABSL_GUARDED_BY(mutex_);
+  FloorState floor_ ABSL_GUARDED_BY(mutex_);
   std::string filter_down_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -32,6 +32,7 @@ std::string FormingRecord::ToText() const {
   for (const auto& [node, its] : tokens) text += format("node {} {}\n", node.value(), its);
   if (formed) text += "formed\n";
   if (!incarnation.empty()) text += format("incarnation {}\n", incarnation);
+  if (rebuild_count > 0) text += format("rebuilds {}\n", rebuild_count);
   return text;
 }
 
@@ -60,6 +61,11 @@ absl::StatusOr<FormingRecord> FormingRecord::FromText(std::string_view text) {
       record.formed = true;
     } else if (line.starts_with("incarnation ") && IsToken(line.substr(12))) {
       record.incarnation = line.substr(12);
+    } else if (line.starts_with("rebuilds ")) {
+      const char* const last = line.data() + line.size();
+      if (std::from_chars(line.data() + 9, last, record.rebuild_count).ptr != last ||
+          record.rebuild_count == 0)
+        return bad;
     } else {
       return bad;
     }
@@ -76,7 +82,8 @@ Forming::Forming(NodeId self, std::vector<NodeId> nodes, uint32_t queue_groups,
       token_(std::move(record.token)),
       tokens_(std::move(record.tokens)),
       incarnation_(std::move(record.incarnation)),
-      formed_(formed) {
+      formed_(formed),
+      rebuild_count_(record.rebuild_count) {
   tokens_[self_] = token_;
 }
 
@@ -120,9 +127,8 @@ absl::Status Forming::OnSaid(NodeId peer, const peer_call::Forming& said) {
     }
     return Refuse(
         format("node {} belongs to a cluster in which node {} took part with another data "
-               "directory than this empty one. If that directory is lost, replace node {} with "
-               "`holdfast cluster replace`. A new cluster forms only from nodes that have no data",
-               peer.value(), self_.value(), self_.value()));
+               "directory than this empty one",
+               peer.value(), self_.value()));
   }
   if (nodes != nodes_ || said.queue_groups() != queue_groups_) {
     return Refuse(format(
@@ -143,6 +149,8 @@ std::vector<NodeId> Forming::Missing() const {
   return missing;
 }
 
-FormingRecord Forming::record() const { return {token_, tokens_, formed_, incarnation_}; }
+FormingRecord Forming::record() const {
+  return {token_, tokens_, formed_, incarnation_, rebuild_count_};
+}
 
 }  // namespace holdfast::node

@@ -30,6 +30,7 @@ struct FormingRecord {
   // 32 hexadecimal digits, drawn when the cluster was recovered from the loss of a majority; empty:
   // never. Nodes of different incarnations refuse each other.
   std::string incarnation{};
+  uint64_t rebuild_count = 0;  // As in the node's row when this store was created.
 
   std::string ToText() const;
   // kDataLoss: not such a text.
@@ -70,6 +71,7 @@ class Forming {
   std::map<NodeId, std::string> tokens_;
   std::string incarnation_;
   bool formed_;
+  const uint64_t rebuild_count_;
 };
 
 }  // namespace holdfast::node

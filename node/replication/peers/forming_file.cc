@@ -2,11 +2,18 @@
 
 #include <utility>
 
+#include "base/random.h"
+#include "base/text.h"
 #include "node/config/small_file.h"
 
 namespace holdfast::node {
 
 std::string FormingFile(const std::string& data_dir) { return data_dir + "/forming"; }
+
+std::string NewFormingToken() {
+  Random random = Random::FromKernel();
+  return format("{:016x}{:016x}", random.Next(), random.Next());
+}
 
 absl::StatusOr<std::optional<FormingRecord>> ReadFormingRecord(const std::string& data_dir) {
   const std::string path = FormingFile(data_dir);

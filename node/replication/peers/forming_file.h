@@ -14,6 +14,9 @@ namespace holdfast::node {
 
 std::string FormingFile(const std::string& data_dir);
 
+// For a new directory: 32 random hexadecimal digits.
+std::string NewFormingToken();
+
 // nullopt: there is none.
 absl::StatusOr<std::optional<FormingRecord>> ReadFormingRecord(const std::string& data_dir);
 

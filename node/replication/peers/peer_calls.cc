@@ -64,6 +64,11 @@ absl::Status CheckJoin(const peer_call::Join& join) {
   return fits ? absl::OkStatus() : Malformed("join");
 }
 
+absl::Status CheckRebuild(const peer_call::Rebuild& rebuild) {
+  const bool fits = rebuild.token().size() == 32 && rebuild.ByteSizeLong() <= kAbsenceBytesMax;
+  return fits ? absl::OkStatus() : Malformed("rebuild");
+}
+
 absl::Status CheckShares(const peer_call::Shares& shares) {
   bool fits = shares.asks_size() <= kSharesPerCallMax && shares.grants_size() <= kSharesPerCallMax;
   for (const peer_call::ShareAsk& ask : shares.asks()) {
@@ -168,7 +173,8 @@ absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
     case peer_call::Request::kAbsence:
       if (request.absence().ByteSizeLong() > kAbsenceBytesMax) return Malformed("absence");
       return request;
-    case peer_call::Request::kHandOver:
+    case peer_call::Request::kRebuild:
+      HOLDFAST_RETURN_IF_ERROR(CheckRebuild(request.rebuild()));
       return request;
     case peer_call::Request::kJoin:
       if (request.join().token().size() != 32) return Malformed("join");
@@ -180,6 +186,7 @@ absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
     case peer_call::Request::kDidYouSee:
       HOLDFAST_RETURN_IF_ERROR(CheckDidYouSee(request.did_you_see()));
       return request;
+    case peer_call::Request::kHandOver:
     case peer_call::Request::kReadPoint:
     case peer_call::Request::kTunnel:
     case peer_call::Request::kDialogues:
@@ -229,6 +236,7 @@ absl::StatusOr<peer_call::Answer> DecodeAnswer(std::string_view bytes) {
     case peer_call::Answer::kForming:
       HOLDFAST_RETURN_IF_ERROR(CheckForming(answer.forming()));
       return answer;
+    case peer_call::Answer::kRebuild:
     case peer_call::Answer::kHandOver:
       return answer;
     case peer_call::Answer::kJoin:

@@ -25,6 +25,11 @@ absl::Status RemovedRefusal(NodeId peer) {
                     peer.value());
 }
 
+absl::Status ObsoleteStoreRefusal(NodeId peer) {
+  return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                    "node {} uses a store from before its last rebuild", peer.value());
+}
+
 // ProposalGuard decides about each proposal.
 bool IsServedAfterRemoval(peer_call::Request::KindCase kind) {
   using Request = peer_call::Request;
@@ -43,10 +48,44 @@ void PeerGate::Serve(peer_call::Request::KindCase kind, CallServer server) {
   servers_[kind] = std::move(shared);
 }
 
-void PeerGate::SetLife(bool begun, std::string incarnation) {
+void PeerGate::SetLife(bool begun, std::string incarnation, uint64_t rebuild_count) {
   MutexLock lock(mutex_);
   begun_ = begun;
   incarnation_ = std::move(incarnation);
+  own_count_.actual = rebuild_count;
+}
+
+void PeerGate::SetRebuildCounts(const std::map<NodeId, uint64_t>& counts, NodeId self) {
+  if (counts.contains(self)) CheckOwnCount(counts.at(self)).IgnoreError();  // See OnAmnesia().
+  MutexLock lock(mutex_);
+  for (const auto& [node, count] : counts)
+    counts_[node].required = std::max(counts_[node].required, count);
+}
+
+absl::Status PeerGate::CheckOwnCount(uint64_t count) {
+  {
+    MutexLock lock(mutex_);
+    own_count_.required = std::max(own_count_.required, count);
+    if (own_count_.actual >= own_count_.required || host_.load() == nullptr)
+      return absl::OkStatus();
+  }
+  absl::Status obsolete = absl::DataLossError("the store is from before the node's last rebuild");
+  if (on_amnesia_) on_amnesia_(obsolete);
+  return obsolete;
+}
+
+absl::Status PeerGate::CheckRebuildCount(NodeId peer, const peer_call::Hello& said) {
+  {
+    MutexLock lock(mutex_);
+    RebuildCount& known = counts_[peer];
+    if (said.begun() && said.rebuild_count() < known.required) return ObsoleteStoreRefusal(peer);
+    if (said.rebuild_count() <= known.actual) return absl::OkStatus();
+    known.required = std::max(known.required, said.rebuild_count());
+  }
+  close_streams_(peer);
+  MutexLock lock(mutex_);
+  counts_[peer].actual = std::max(counts_[peer].actual, said.rebuild_count());
+  return absl::OkStatus();
 }
 
 void PeerGate::SetRemoved(std::set<NodeId> removed) {
@@ -66,7 +105,7 @@ void PeerGate::Open(raft::GroupHost& host) {
     host_.store(&host, std::memory_order_release);
     greeted.swap(greeted_);
   }
-  bool intact = true;
+  bool intact = CheckOwnCount(0).ok();
   for (const NodeId peer : greeted) intact &= Greet(host, peer, told_.Of(peer)).ok();
   store_checked_ = intact;
 }
@@ -92,6 +131,8 @@ std::string PeerGate::Hello(NodeId peer) {
   hello.set_unverified(!store_checked_ || duplicate_);
   hello.set_begun(begun_);
   hello.set_incarnation(incarnation_);
+  hello.set_rebuild_count(own_count_.actual);
+  hello.set_receiver_rebuild_count(counts_[peer].required);
   return EncodeHello(std::move(hello));
 }
 
@@ -105,6 +146,7 @@ absl::Status PeerGate::OnHello(NodeId peer, std::string_view bytes) {
     NoteAbsence(peer, refusal);
     return checked;
   }
+  HOLDFAST_RETURN_IF_ERROR(CheckOwnCount(said->receiver_rebuild_count()));
   NoteSpeaks(peer, {said->feature_level_min(), said->feature_level_max()});
   Promises promised;
   for (const peer_call::Acknowledged& one : said->acknowledged()) {
@@ -140,12 +182,14 @@ uint32_t PeerGate::SpokenByAll(const std::vector<NodeId>& peers) {
   return highest;
 }
 
-absl::Status PeerGate::CheckPeer(NodeId peer) {
+absl::Status PeerGate::CheckPeer(NodeId peer, bool needs_current_store) {
   LevelRange speaks;
   {
     MutexLock lock(mutex_);
     // A node that is replaced while it runs keeps its connections, and learns of it only here.
     if (removed_.contains(peer)) return RemovedRefusal(peer);
+    const RebuildCount& count = counts_[peer];
+    if (needs_current_store && count.actual < count.required) return ObsoleteStoreRefusal(peer);
     const auto found = speaks_.find(peer);
     if (found == speaks_.end()) return absl::OkStatus();  // It has not said so: nobody refused it.
     speaks = found->second;
@@ -218,7 +262,9 @@ absl::Status PeerGate::CheckHello(NodeId peer, const peer_call::Hello& hello) {
                          peer.value(), absl::FormatDuration(apart),
                          absl::FormatDuration(kClockDifferenceMax)));
   }
-  return level_.CheckPeer(peer, {said->feature_level_min(), said->feature_level_max()});
+  HOLDFAST_RETURN_IF_ERROR(
+      level_.CheckPeer(peer, {said->feature_level_min(), said->feature_level_max()}));
+  return CheckRebuildCount(peer, hello);
 }
 
 void PeerGate::OnMessage(NodeId from, GroupId group, raft::Message message) {
@@ -246,12 +292,35 @@ void PeerGate::OnUnreachable(NodeId peer) {
   if (listener() != nullptr) listener()->OnUnreachable(peer);
 }
 
+void PeerGate::OnConnected(NodeId peer, uint64_t process) {
+  MutexLock lock(mutex_);
+  resets_.OnConnected(peer, process, clock_.SinceBoot());
+}
+
 void PeerGate::OnClosed(NodeId peer) {
+  bool counts = false;
+  {
+    MutexLock lock(mutex_);
+    counts = resets_.OnClosed(peer, clock_.SinceBoot());
+  }
+  if (counts) ReportClosed(peer);
+  // Our own streams to it are gone too, or soon will be: only the next write tells.
+  if (listener() != nullptr) listener()->OnUnreachable(peer);
+}
+
+void PeerGate::Tick() {
+  std::vector<NodeId> closed;
+  {
+    MutexLock lock(mutex_);
+    closed = resets_.TakeDue(clock_.SinceBoot());
+  }
+  for (const NodeId peer : closed) ReportClosed(peer);
+}
+
+void PeerGate::ReportClosed(NodeId peer) {
   raft::GroupHost* const host = host_.load(std::memory_order_acquire);
   // Older builds, once elected, do not wait for the previous leader's lease to end.
   if (host != nullptr) host->PeerClosed(peer, /*elect_early=*/level_.Has(Feature::kEarlyElections));
-  // Our own streams to it are gone too, or soon will be: only the next write tells.
-  if (listener() != nullptr) listener()->OnUnreachable(peer);
 }
 
 absl::Status PeerGate::FillBodies(GroupId group, raft::Message& message) {
@@ -269,8 +338,11 @@ absl::StatusOr<std::unique_ptr<raft::FetchSource>> PeerGate::OpenFetch(NodeId pe
 }
 
 void PeerGate::OnCall(NodeId peer, std::string request, raft::CallReply reply) {
-  if (absl::Status speaks = CheckPeer(peer); !speaks.ok()) return reply(speaks);
   absl::StatusOr<peer_call::Request> decoded = DecodeRequest(request);
+  const bool needs_no_store =
+      decoded.ok() && (decoded->has_absence() || decoded->has_forming() || decoded->has_join() ||
+                       decoded->has_rebuild() || decoded->has_scrub());
+  if (absl::Status speaks = CheckPeer(peer, !needs_no_store); !speaks.ok()) return reply(speaks);
   if (!decoded.ok()) {
     reply(decoded.status());
     return;

@@ -23,6 +23,7 @@
 #include "node/config/settings.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/peers/peer_calls.h"
+#include "node/replication/peers/reset_watch.h"
 #include "raft/host/ack_memory.h"
 #include "raft/host/group_host.h"
 #include "raft/transport/transport.h"
@@ -55,7 +56,15 @@ class PeerGate final : public raft::PeerHandler {
   void Serve(peer_call::Request::KindCase kind, CallServer server);
   // Whether this node has begun to take part in its cluster, and in which incarnation; see
   // FormingRecord. Before the first peer connects, and when either changes.
-  void SetLife(bool begun, std::string incarnation);
+  void SetLife(bool begun, std::string incarnation, uint64_t rebuild_count = 0);
+  // The counts in the nodes' rows; lower ones than before are ignored. A store with an older count
+  // can only ask for a rebuild. If it is this node's own, that is amnesia.
+  void SetRebuildCounts(const std::map<NodeId, uint64_t>& counts, NodeId self);
+  // `close` ends all streams of a peer, before its new store is heard. Before any peer connects.
+  void OnRebuiltPeer(std::function<void(NodeId)> close) { close_streams_ = std::move(close); }
+  // See ResetWatch. Call Tick() at each tick of the node.
+  void OnConnected(NodeId peer, uint64_t process);
+  void Tick();
   // Nodes that were removed from the cluster and have left all groups. Nothing of theirs is heard
   // any more, on open connections either.
   void SetRemoved(std::set<NodeId> removed);
@@ -104,7 +113,11 @@ class PeerGate final : public raft::PeerHandler {
   // The peer has not left, and supports the cluster's feature level. That goes by what its newest
   // connection said: others may have been there when the cluster was raised, and a leader that is
   // heard but can't hear holds everybody off.
-  absl::Status CheckPeer(NodeId peer);
+  absl::Status CheckPeer(NodeId peer, bool needs_current_store = true);
+  absl::Status CheckRebuildCount(NodeId peer, const peer_call::Hello& said);
+  // `count`: this node's rebuild count, by its row or by a peer.
+  absl::Status CheckOwnCount(uint64_t count);
+  void ReportClosed(NodeId peer);
   void NoteSpeaks(NodeId peer, LevelRange speaks);
   void NoteAbsence(NodeId peer, const peer_call::Absence& absence);
   // Of this node to `peer`, as it remembers them.
@@ -115,6 +128,7 @@ class PeerGate final : public raft::PeerHandler {
   const FeatureLevel& level_;
   const Clock& clock_;
   std::function<void(const absl::Status&)> on_amnesia_;
+  std::function<void(NodeId)> close_streams_ = [](NodeId) {};
   std::atomic<raft::GroupHost*> host_{nullptr};
   std::atomic<PeerListener*> listener_{nullptr};
   std::atomic<bool> store_checked_{false};  // Against all hellos so far.
@@ -131,6 +145,13 @@ class PeerGate final : public raft::PeerHandler {
   raft::AckMemory told_;  // By peer. Written under mutex_.
   bool begun_ ABSL_GUARDED_BY(mutex_) = false;
   std::string incarnation_ ABSL_GUARDED_BY(mutex_);
+  struct RebuildCount {
+    uint64_t required = 0;
+    uint64_t actual = 0;  // Of a peer: the highest in its hellos.
+  };
+  RebuildCount own_count_ ABSL_GUARDED_BY(mutex_);
+  std::map<NodeId, RebuildCount> counts_ ABSL_GUARDED_BY(mutex_);
+  ResetWatch resets_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace holdfast::node

@@ -72,6 +72,23 @@ TEST_F(PeerGateTest, AnotherIncarnationIsRefusedOnceBothHaveBegun) {
   EXPECT_TRUE(Hear(other).ok()) << "the other node has not begun";
 }
 
+TEST_F(PeerGateTest, AStoreFromBeforeARebuildIsRefusedOnOpenConnectionsToo) {
+  int closed = 0;
+  gate_.OnRebuiltPeer([&closed](NodeId) { ++closed; });
+  PeerGate other(TimingSettings{}, level_, clock_);
+  other.SetLife(/*begun=*/true, "");
+  EXPECT_TRUE(Hear(other).ok());
+  gate_.SetRebuildCounts({{kPeer, 1}}, NodeId{1});
+  EXPECT_FALSE(Hear(other).ok());
+  other.SetLife(/*begun=*/false, "");
+  EXPECT_TRUE(Hear(other).ok()) << "it must be able to ask for the progress";
+  EXPECT_TRUE(absl::IsFailedPrecondition(Ask(Question())->status()));
+  other.SetLife(/*begun=*/true, "", 1);
+  EXPECT_TRUE(Hear(other).ok());
+  EXPECT_TRUE(absl::IsUnavailable(Ask(Question())->status()));
+  EXPECT_EQ(closed, 1);
+}
+
 TEST_F(PeerGateTest, WhoDoesNotSpeakTheClustersLevelIsRefused) {
   const FeatureLevel old_build({1, 1}, [](const absl::Status&) {});
   const FeatureLevel new_build({2, 3}, [](const absl::Status&) {});

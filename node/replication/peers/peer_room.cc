@@ -29,11 +29,6 @@ constexpr char kOwnDuplicateText[] =
     "this process is refused because another one has the same node ID: stop it, or stop the other "
     "one and restart this one (docs/guides/cluster.md#cloned-nodes)";
 
-std::string NewToken() {
-  Random random = Random::FromKernel();
-  return format("{:016x}{:016x}", random.Next(), random.Next());
-}
-
 std::string PeerText(const PeerSettings& peer) {
   return raft::HostAndPort{peer.host, peer.port}.ToString();
 }
@@ -99,9 +94,9 @@ std::vector<NodeId> PeerRoom::nodes() const {
   return nodes;
 }
 
-std::string PeerRoom::incarnation() const {
+FormingRecord PeerRoom::record() const {
   MutexLock lock(mutex_);
-  return forming_ == nullptr ? "" : forming_->record().incarnation;
+  return forming_ == nullptr ? FormingRecord() : forming_->record();
 }
 
 std::string PeerRoom::AddressOf(NodeId node) const {
@@ -141,7 +136,7 @@ void PeerRoom::SetNodes(const std::vector<PeerChange>& changes) {
 
 void PeerRoom::OnTold(NodeId peer, const std::string& address) {
   // Who is only forming begins with those of its node file, whoever else speaks to it.
-  if (!opened_.load(std::memory_order_acquire)) return;
+  if (!learns_addresses_.load(std::memory_order_acquire)) return;
   const std::optional<raft::HostAndPort> parsed = raft::ReadHostAndPort(address);
   if (!parsed || parsed->port == 0 || !CheckAddress(address).ok()) return;
   MutexLock lock(mutex_);
@@ -246,15 +241,15 @@ absl::Status PeerRoom::LoadRecord(bool formed) {
       return MakeStatus(
           absl::StatusCode::kFailedPrecondition,
           "{}: this node was a member of its cluster, but its store is missing, so it must not "
-          "vote. Restore the store, or replace node {} with `holdfast cluster replace`",
-          settings_.data_dir, settings_.node_id.value());
+          "vote",
+          settings_.data_dir);
     }
     recorded_formed_ = record.formed;
   } else {
-    record.token = NewToken();
+    record.token = NewFormingToken();
     HOLDFAST_RETURN_IF_ERROR(WriteFormingRecord(settings_.data_dir, record));
   }
-  gate_.SetLife(formed, record.incarnation);
+  gate_.SetLife(formed, record.incarnation, record.rebuild_count);
   auto forming = std::make_unique<Forming>(settings_.node_id, nodes(), queue_groups_,
                                            std::move(record), formed);
   MutexLock lock(mutex_);
@@ -265,6 +260,22 @@ absl::Status PeerRoom::LoadRecord(bool formed) {
 peer_call::Forming PeerRoom::SayForming() {
   MutexLock lock(mutex_);
   return forming_->Say();
+}
+
+void PeerRoom::ServeCalls(const absl::Status& loaded) {
+  gate_.Serve(peer_call::Request::kForming, [this, loaded](NodeId, peer_call::Request, auto reply) {
+    if (!loaded.ok()) return reply(loaded);
+    peer_call::Answer answer;
+    *answer.mutable_forming() = SayForming();
+    reply(std::move(answer));
+  });
+  gate_.Serve(peer_call::Request::kBeat,
+              [this](NodeId peer, peer_call::Request request, auto reply) {
+                if (gate_.listener() != nullptr) gate_.listener()->OnBeat(peer, request.beat());
+                if (!request.beat().address().empty()) OnTold(peer, request.beat().address());
+                beats_.Put(peer, std::move(*request.mutable_beat()), clock_.SinceBoot());
+                reply(peer_call::Answer());
+              });
 }
 
 absl::Status PeerRoom::Start(bool formed) {
@@ -287,8 +298,13 @@ absl::Status PeerRoom::Start(bool formed) {
   options.process_id = Random::FromKernel().Next() | 1;
   options.admit = [this](raft::PeerProcess process) {
     if (process.announced && !CheckAddress(*process.announced).ok()) process.announced->clear();
-    return addresses_.Admit(process);
+    absl::Status admitted = addresses_.Admit(process);
+    if (admitted.ok() && process.announced) gate_.OnConnected(process.node, process.id);
+    return admitted;
   };
+  gate_.OnRebuiltPeer([this](NodeId peer) {
+    if (raft::GrpcTransport* const transport = started_) transport->Disconnect(peer, std::nullopt);
+  });
   for (uint64_t* bytes : {&options.bulk_queue_bytes_max, &options.call_bytes_in_flight_max,
                           &options.call_bytes_served_per_peer_max}) {
     *bytes = ScaledBudget(settings_, *bytes, 2 * options.message_bytes_max);
@@ -296,23 +312,12 @@ absl::Status PeerRoom::Start(bool formed) {
   cluster_id_ = options.cluster_id;
   // If this fails, the transport starts all the same, for SendAbsence().
   absl::Status loaded = LoadRecord(formed);
-  gate_.Serve(peer_call::Request::kForming, [this, loaded](NodeId, peer_call::Request, auto reply) {
-    if (!loaded.ok()) return reply(loaded);
-    peer_call::Answer answer;
-    *answer.mutable_forming() = SayForming();
-    reply(std::move(answer));
-  });
-  gate_.Serve(peer_call::Request::kBeat,
-              [this](NodeId peer, peer_call::Request request, auto reply) {
-                if (gate_.listener() != nullptr) gate_.listener()->OnBeat(peer, request.beat());
-                if (!request.beat().address().empty()) OnTold(peer, request.beat().address());
-                beats_.Put(peer, std::move(*request.mutable_beat()), clock_.SinceBoot());
-                reply(peer_call::Answer());
-              });
+  ServeCalls(loaded);
   absl::StatusOr<std::unique_ptr<raft::GrpcTransport>> transport =
       raft::GrpcTransport::Start(options, gate_);
   if (!transport.ok()) return Annotate(transport.status(), "cluster.address");
   transport_ = *std::move(transport);
+  started_ = transport_.get();
   return loaded;
 }
 
@@ -335,6 +340,35 @@ bool PeerRoom::SendAbsence(peer_call::Absence absence) {
   return told_absence_.size() >= others.size();
 }
 
+void PeerRoom::Withdraw() {
+  gate_.SetLife(/*begun=*/false, incarnation(), record().rebuild_count);
+  learns_addresses_ = true;  // The node file may name no current member.
+}
+
+void PeerRoom::Resume() {
+  gate_.SetLife(/*begun=*/true, incarnation(), record().rebuild_count);
+  // Connections from meanwhile were not checked as those of a store.
+  if (transport_ == nullptr) return;
+  for (const NodeId peer : peers()) transport_->Disconnect(peer, std::nullopt);
+  transport_->UpdatePeers({}).IgnoreError();
+  UpdatePeers();
+  MutexLock lock(mutex_);
+  told_absence_.clear();
+}
+
+std::map<NodeId, absl::StatusOr<peer_call::Answer>> PeerRoom::AskAll(
+    const peer_call::Request& request, absl::Duration timeout) {
+  if (told_.exchange(false)) UpdatePeers();
+  const std::vector<NodeId> others = peers();
+  auto round = std::make_shared<Round>(others.size());
+  for (const NodeId peer : others) {
+    Call(peer, request, timeout, [round, peer](absl::StatusOr<peer_call::Answer> answer) {
+      round->Set(peer, std::move(answer));
+    });
+  }
+  return round->Wait();
+}
+
 absl::Status PeerRoom::FormingRound() {
   peer_call::Request question;
   {
@@ -342,20 +376,20 @@ absl::Status PeerRoom::FormingRound() {
     forming_->StartRound();
     *question.mutable_forming() = forming_->Say();
   }
-  auto round = std::make_shared<Round>(settings_.cluster->peers.size());
-  for (const PeerSettings& peer : settings_.cluster->peers) {
-    Call(peer.node_id, question, kFormingTimeout,
-         [round, id = peer.node_id](absl::StatusOr<peer_call::Answer> answer) {
-           round->Set(id, std::move(answer));
-         });
-  }
-  for (const auto& [peer, answer] : round->Wait()) {
+  for (const auto& [peer, answer] : AskAll(question, kFormingTimeout)) {
     if (!answer.ok()) continue;  // Asked again in the next round.
     MutexLock lock(mutex_);
     absl::Status agreed = forming_->OnSaid(peer, answer->forming());
     if (agreed.ok()) continue;
     // Between two new nodes, only the node files can be at fault.
     return answer->forming().formed() ? agreed : absl::InvalidArgumentError(agreed.message());
+  }
+  for (const auto& [peer, last] : beats_.All()) {
+    if (!AddressOf(peer).empty() || last.beat.address().empty()) continue;
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "node {} has joined a running cluster, in which this node took part with "
+                      "another data directory than this empty one",
+                      peer.value());
   }
   return absl::OkStatus();
 }
@@ -384,7 +418,7 @@ absl::StatusOr<FirstNodes> PeerRoom::Form(const std::function<bool()>& give_up) 
     }
     if (missing.empty()) {
       HOLDFAST_RETURN_IF_ERROR(WriteFormingRecord(settings_.data_dir, record));
-      gate_.SetLife(/*begun=*/true, record.incarnation);
+      gate_.SetLife(/*begun=*/true, record.incarnation, record.rebuild_count);
       return FirstNodes{cluster_id_, nodes(), gate_.SpokenByAll(peers())};
     }
     if (clock_.SinceBoot() >= next_notice) {
@@ -406,15 +440,8 @@ absl::Status PeerRoom::JoiningRound() {
     MutexLock lock(mutex_);
     question.mutable_join()->set_token(forming_->record().token);
   }
-  auto round = std::make_shared<Round>(settings_.cluster->peers.size());
-  for (const PeerSettings& peer : settings_.cluster->peers) {
-    Call(peer.node_id, question, kJoiningTimeout,
-         [round, id = peer.node_id](absl::StatusOr<peer_call::Answer> answer) {
-           round->Set(id, std::move(answer));
-         });
-  }
   absl::Status why = absl::UnavailableError("no member of the cluster is reachable");
-  for (const auto& [peer, answer] : round->Wait()) {
+  for (const auto& [peer, answer] : AskAll(question, kJoiningTimeout)) {
     if (!answer.ok()) {
       const absl::StatusCode code = answer.status().code();
       const bool says_no =
@@ -427,7 +454,11 @@ absl::Status PeerRoom::JoiningRound() {
     for (const peer_call::KnownNode& node : answer->join().nodes()) {
       changes.push_back({NodeId{node.node_id()}, false, node.address()});
     }
+    for (const uint64_t id : answer->join().removed_node_ids())
+      changes.push_back({NodeId{id}, true, ""});
     SetNodes(changes);
+    for (const auto& [id, count] : answer->join().rebuild_counts())
+      SetRebuildCounts({{NodeId{id}, count}});
     // Before the store is there: whoever has one never speaks for another incarnation.
     FormingRecord record;
     {
@@ -436,13 +467,14 @@ absl::Status PeerRoom::JoiningRound() {
       record = forming_->record();
     }
     HOLDFAST_RETURN_IF_ERROR(WriteFormingRecord(settings_.data_dir, record));
-    gate_.SetLife(/*begun=*/true, record.incarnation);
+    gate_.SetLife(/*begun=*/true, record.incarnation, record.rebuild_count);
     return absl::OkStatus();
   }
   return why;
 }
 
 absl::StatusOr<FirstNodes> PeerRoom::Join(const std::function<bool()>& give_up) {
+  learns_addresses_ = true;
   absl::Duration next_notice = clock_.SinceBoot();
   while (true) {
     const absl::Status begun = JoiningRound();
@@ -480,12 +512,13 @@ absl::Status PeerRoom::SetFormed() {
 void PeerRoom::Open(raft::GroupHost& host, std::function<peer_call::Beat()> make_beat) {
   make_beat_ = std::move(make_beat);
   gate_.Open(host);
-  opened_.store(true, std::memory_order_release);
+  learns_addresses_.store(true, std::memory_order_release);
 }
 
 void PeerRoom::Tick() {
   if (transport_ == nullptr || make_beat_ == nullptr) return;
   if (told_.exchange(false, std::memory_order_acq_rel)) UpdatePeers();
+  gate_.Tick();
   FollowMoves();
   const bool soon = beat_soon_.exchange(false, std::memory_order_acq_rel);
   if (!soon && clock_.SinceBoot() < next_beat_) return;

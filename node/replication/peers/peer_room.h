@@ -79,6 +79,13 @@ class PeerRoom final : public Peers {
   // Before Open(), and also after a Start() that has refused the data directory. It does not wait,
   // and limits its own rate. Returns whether all peers have answered such a message.
   bool SendAbsence(peer_call::Absence absence);
+  // For a node that may ask for a rebuild: until Resume(), its hellos claim no store. Before
+  // Open().
+  void Withdraw();
+  void Resume();
+  // Asks all known peers, and waits for their answers. Before Open().
+  std::map<NodeId, absl::StatusOr<peer_call::Answer>> AskAll(const peer_call::Request& request,
+                                                             absl::Duration timeout);
 
   // Messages go to the host, and peers are told `make_beat` once a second.
   void Open(raft::GroupHost& host, std::function<peer_call::Beat()> make_beat);
@@ -90,6 +97,9 @@ class PeerRoom final : public Peers {
             PeerAnswer done) override;
 
   void SetNodes(const std::vector<PeerChange>& changes) override;
+  void SetRebuildCounts(const std::map<NodeId, uint64_t>& counts) override {
+    gate_.SetRebuildCounts(counts, settings_.node_id);
+  }
 
   // Whether peers of this cluster may have that address.
   absl::Status CheckAddress(const std::string& address) const;
@@ -109,15 +119,17 @@ class PeerRoom final : public Peers {
   // The same for lost packets. Once a second, in the timers context.
   std::string CheckPacketLoss();
   // See FormingRecord. After Start().
-  std::string incarnation() const;
+  FormingRecord record() const;
+  std::string incarnation() const { return record().incarnation; }
 
   void Stop();
 
  private:
   absl::Status LoadRecord(bool formed);
+  void ServeCalls(const absl::Status& loaded);
   // One question to every peer; what they said is in forming_.
   absl::Status FormingRound();
-  // One question to every peer of the node file; OK: a member let us begin.
+  // One question to every peer; OK: a member let us begin.
   absl::Status JoiningRound();
   // A peer says where it is.
   void OnTold(NodeId peer, const std::string& address);
@@ -145,7 +157,8 @@ class PeerRoom final : public Peers {
   absl::Duration refused_as_duplicate_ ABSL_GUARDED_BY(mutex_) = -absl::InfiniteDuration();
   std::set<NodeId> told_absence_ ABSL_GUARDED_BY(mutex_);
   absl::Duration next_absence_ = -absl::InfiniteDuration();
-  std::atomic<bool> opened_{false};
+  std::atomic<bool> learns_addresses_{false};
+  std::atomic<raft::GrpcTransport*> started_{nullptr};  // `transport_`, for its own threads.
   std::atomic<bool> told_{false};  // The book has somebody more: Tick() connects to it.
   std::unique_ptr<Forming> forming_ ABSL_GUARDED_BY(mutex_);
   bool recorded_formed_ = false;

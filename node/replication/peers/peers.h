@@ -64,6 +64,8 @@ class Peers {
   virtual void BeatSoon() = 0;
   // Nodes that came and went since the node files were written. Replaces what was said before.
   virtual void SetNodes(const std::vector<PeerChange>& changes) = 0;
+  // See PeerGate::SetRebuildCounts().
+  virtual void SetRebuildCounts(const std::map<NodeId, uint64_t>& /*counts*/) {}
   // All but this one; ascending.
   virtual std::vector<NodeId> peers() const = 0;
   // All, with this one; ascending.

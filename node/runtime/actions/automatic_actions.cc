@@ -17,6 +17,8 @@ namespace {
 
 constexpr size_t kActionEvidenceBytesMax = 700;
 constexpr size_t kActionMailingsPerRead = 100;
+// So that a quick rebuild is announced too.
+constexpr absl::Duration kRebuildListedMin = absl::Seconds(15);
 
 ActionInForce NewAction(const char* kind, const std::string& subject, int64_t since_us,
                         const std::string& evidence, const Remedy& remedy) {
@@ -136,6 +138,16 @@ std::vector<ActionInForce> AutomaticActions::ListWithRemedies() {
         NewAction(one.is_outage ? "outage" : "route_fault",
                   format("primary {}{}{}", one.primary, is_whole ? "" : " of ", one.domain),
                   absl::ToUnixMicros(one.since), one.reason, {"queue retry", {}, {mail}}));
+  }
+  for (const NodeRow& row : parts_.nodes()) {
+    const absl::Duration age = parts_.clock.Now() - absl::FromUnixMicros(row.rebuild.began_us);
+    if (row.rebuild.phase == RebuildRow::Phase::kNone && absl::AbsDuration(age) > kRebuildListedMin)
+      continue;
+    actions.push_back(NewAction(
+        "node_rebuild", format("node {}", row.node.value()), row.rebuild.began_us,
+        format("its disk may be failing; it gets a new store from the other nodes. Cause: {}",
+               row.rebuild.reason),
+        {"overview"}));
   }
   std::stable_sort(actions.begin(), actions.end(), [](const auto& a, const auto& b) {
     return a.action.since_us() < b.action.since_us();

@@ -1,7 +1,7 @@
 // node/runtime/actions/automatic_actions.h
 // AutomaticActions lists what the cluster has decided by itself and still applies: pauses, faults
-// of routes, outages, paused mailings and suspended users. It reads this node's replicas, so the
-// code that decides an action need not report it.
+// of routes, outages, paused mailings, suspended users and rebuilds. It reads this node's replicas,
+// so the code that decides an action need not report it.
 // Threads:  thread-safe. List() may read the disk.
 // Lifetime: everything in Parts outlives it.
 #pragma once
@@ -12,9 +12,11 @@
 #include <optional>
 #include <vector>
 
+#include <functional>
 #include "base/clock.h"
 #include "base/mutex.h"
 #include "node/common/problem.h"
+#include "node/replication/control/control_nodes.h"
 #include "node/replication/control/pauses.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
@@ -40,6 +42,7 @@ class AutomaticActions {
  public:
   struct Parts : NodeEnv {
     const OutageStatus& outages;
+    std::function<std::vector<NodeRow>()> nodes = [] { return std::vector<NodeRow>(); };
   };
   explicit AutomaticActions(const Parts& parts) : parts_(parts), mailings_(parts.queue_groups) {}
 

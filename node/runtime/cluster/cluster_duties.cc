@@ -4,8 +4,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "node/common/program_file.h"
-#include "node/common/version.h"
 #include "node/config/config_reader.h"
 #include "node/replication/peers/peer_calls.h"
 #include "node/runtime/cluster/level_choice.h"
@@ -79,7 +77,7 @@ LeaderFaults ClusterDuties::FindFaults(const std::vector<raft::GroupStatus>& gro
   } else if (!could_lead && cannot_lead_.empty()) {
     Log(LogLevel::kInfo, "can_lead");
   }
-  faults.cannot_replicate = FollowReplication(groups, now);
+  faults.cannot_replicate = FollowReplication(groups, now) || parts_.health.floor().refuses_bodies;
   const std::set<NodeId> unreachable = FindUnreachable(groups, now);
   for (const NodeId node : unreachable) {
     // A node that several others cannot reach is at fault itself.
@@ -308,7 +306,8 @@ void ClusterDuties::Place(std::vector<raft::GroupStatus> groups, absl::Duration 
     if (node == options_.self) continue;
     const std::optional<HeardBeat> heard = HeardLately(node);
     if (!heard) continue;
-    peers[node] = {heard->beat.load_permille(), MayTake(node)};
+    peers[node] = {heard->beat.load_permille(),
+                   MayTake(node) && !heard->beat.fitness().crash_backoff()};
     for (const peer_call::MovedGroup& moved : heard->beat.fitness().moved()) {
       if (moved.retry()) parts_.queues.RetryUnreached(GroupId{moved.group()});
       told.push_back({GroupId{moved.group()}, heard->heard - absl::Milliseconds(moved.ms_ago())});
@@ -452,8 +451,9 @@ bool ClusterDuties::IsStoreOnly(NodeId node) const {
 
 bool ClusterDuties::Refuses(NodeId node) const {
   const std::optional<HeardBeat> heard = HeardLately(node);
-  return heard && (heard->beat.draining() || heard->beat.fitness().clock_off() ||
-                   heard->beat.store_only() || heard->beat.fitness().cannot_replicate());
+  return heard &&
+         (heard->beat.draining() || heard->beat.fitness().clock_off() || heard->beat.store_only() ||
+          heard->beat.fitness().cannot_replicate() || heard->beat.fitness().refuses_bodies());
 }
 
 bool ClusterDuties::MayTake(NodeId node) const {
@@ -471,7 +471,7 @@ bool ClusterDuties::MayTake(NodeId node) const {
   // `recovering` is also set by a node that cannot lead or has a broken link.
   const peer_call::Fitness& fitness = heard->beat.fitness();
   return !fitness.overloaded() && !fitness.recovering() && !fitness.clock_off() &&
-         !heard->beat.clock_unconfirmed();
+         !fitness.below_floor() && !heard->beat.clock_unconfirmed();
 }
 
 void ClusterDuties::HandOver(GroupId group, NodeId target, std::string_view reason) {
@@ -610,91 +610,6 @@ void ClusterDuties::ProposeBeginning(command::Command command, std::string_view 
         }
         beginning_.store(false);
       });
-}
-
-void ClusterDuties::FillMoves(peer_call::Beat* beat) const {
-  const absl::Duration now = parts_.clock.SinceBoot();
-  MutexLock lock(mutex_);
-  for (const ToldMove& move : placement_.Recent(now)) {
-    peer_call::MovedGroup& moved = *beat->mutable_fitness()->add_moved();
-    moved.set_group(move.group.value());
-    moved.set_ms_ago(static_cast<uint32_t>(absl::ToInt64Milliseconds(now - move.at)));
-    moved.set_retry(failover_.WantsRetry(move.group, now));
-  }
-  if (!handed_over_) return;
-  beat->set_handed_over_us(absl::ToUnixMicros(handed_over_->at));
-  beat->set_handed_over_group(handed_over_->group.value());
-  beat->set_handed_over_reason(handed_over_->reason.substr(0, kBeatTextBytesMax));
-}
-
-void ClusterDuties::FillFaults(peer_call::Fitness* fitness) const {
-  fitness->set_cannot_lead(parts_.health.cannot_lead().substr(0, kBeatTextBytesMax));
-  const raft::ReplicationHealth replication = parts_.host.Health();
-  for (const auto& [node, evidence] : replication.diverged) fitness->add_diverged(node.value());
-  fitness->set_cannot_replicate(!parts_.health.cannot_replicate().empty());
-  fitness->set_stall_backoff(replication.backing_off);
-  fitness->set_store_damaged(parts_.health.file_damaged());
-  if (fitness->cannot_replicate() || replication.backing_off) fitness->set_recovering(true);
-  AddLastHeartbeats(parts_.peers.beats().All(), parts_.clock.SinceBoot(), fitness);
-  MutexLock lock(mutex_);
-  for (const NodeId node : unreachable_) fitness->add_unreachable(node.value());
-  if (!fitness->cannot_lead().empty() || own_link_fault_ || parts_.health.store_only()) {
-    fitness->set_recovering(true);
-  }
-}
-
-peer_call::Beat ClusterDuties::MakeBeat() const {
-  peer_call::Beat beat;
-  beat.set_node_id(options_.self.value());
-  beat.set_hostname(options_.hostname);
-  for (const NodeRow& row : nodes()) {
-    if (row.node == options_.self && !row.removed) beat.set_address(row.address);
-  }
-  beat.set_version(kVersion);
-  if (parts_.level.Has(Feature::kNodeFactsInHeartbeats))
-    beat.set_program_replaced(ProgramWasReplaced());
-  beat.set_feature_level_min(parts_.level.build().min);
-  beat.set_feature_level_max(parts_.level.build().max);
-  beat.set_started_us(absl::ToUnixMicros(started_));
-  beat.set_wall_time_us(absl::ToUnixMicros(SystemTime()));
-  if (parts_.guard != nullptr) {
-    beat.set_clock_jump_us(absl::ToInt64Microseconds(parts_.guard->Jump()));
-    beat.set_clock_unconfirmed(!parts_.guard->confirmed());
-  }
-  const absl::Status ready = parts_.health.Ready();
-  beat.set_ready(ready.ok());
-  if (!ready.ok()) {
-    beat.set_not_ready_reason(std::string(Message(ready).substr(0, kBeatTextBytesMax)));
-  }
-  beat.set_draining(draining());
-  beat.set_store_only(parts_.health.store_only());
-  parts_.load.FillBeat(&beat);
-  FillMoves(&beat);
-  FillFaults(beat.mutable_fitness());
-  beat.set_disk_free_bytes(parts_.health.disk().free_bytes());
-  beat.set_disk_reserve_bytes(parts_.health.disk().reserve_bytes());
-  beat.set_messages_accepted(parts_.metrics.accepted.value());
-  beat.set_recipients_delivered(parts_.metrics.delivered.value());
-  beat.set_attempts_running(
-      static_cast<uint32_t>(std::max<int64_t>(parts_.metrics.attempts_running.value(), 0)));
-  beat.set_policy_version(parts_.policy.Current()->version());
-  for (const raft::GroupStatus& status : parts_.groups.Statuses()) {
-    if (!status.leading) continue;
-    peer_call::LedGroup& group = *beat.add_groups();
-    group.set_group(status.group.value());
-    group.set_term(status.term);
-    group.set_commit(status.commit);
-    group.set_last(status.last);
-    for (const auto& [node, member] : status.members) {
-      peer_call::Member& one = *group.add_members();
-      one.set_node_id(node.value());
-      one.set_match(member.match);
-      one.set_active(member.active);
-      one.set_learner(member.learner);
-      one.set_stalled(member.stalled);
-    }
-  }
-  return beat;
 }
 
 }  // namespace holdfast::node

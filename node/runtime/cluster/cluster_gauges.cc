@@ -74,6 +74,7 @@ ClusterCounts CountCluster(const admin::ClusterStatusResponse& status) {
   const std::set<uint64_t> learners = Learners(status);
   for (const admin::ClusterNode& node : status.nodes()) {
     if (node.node_id() == status.node_id()) counts.diverged = node.diverged_node_ids_size();
+    counts.rebuild_steps[node.node_id()] = node.rebuild_steps_left();
     if (learners.contains(node.node_id())) continue;
     counts.stalled[node.node_id()] = IsOutOfStep(status, node);
     const bool heard = node.state() != admin::SILENT;
@@ -147,6 +148,10 @@ void AddClusterGauges(MetricRegistry& registry, const Clock& clock,
               "For each node, the log entries that it lacks, summed over all groups. Take the "
               "maximum over the nodes.",
               &ClusterCounts::lag_entries);
+  add_by_node("holdfast_rebuild_steps_left",
+              "For each node, the steps that the rebuild of its store still needs; 0 if there is "
+              "none. Take the maximum over the nodes.",
+              &ClusterCounts::rebuild_steps);
   add_by_node("holdfast_replication_stalled",
               "For each node, 1 while it is running but its replication makes no progress. Take "
               "the maximum over the nodes.",

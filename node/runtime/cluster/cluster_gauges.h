@@ -34,6 +34,7 @@ struct ClusterCounts {
   uint32_t critical = 0;
   // For each member, the log entries that it lacks, summed over the groups that have a leader.
   std::map<uint64_t, uint64_t> lag_entries = {};
+  std::map<uint64_t, uint32_t> rebuild_steps = {};
   // For each node, whether it is running although a replica of it does not count towards
   // `may_fail`.
   std::map<uint64_t, bool> stalled = {};

@@ -63,7 +63,8 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
     for (admin::ClusterNode& node : *response->mutable_nodes()) {
       if (node.node_id() != row.node.value() || row.removed) continue;
       node.set_replaces_node_id(row.replaces.value());
-      node.set_awaited(row.token.empty());
+      node.set_awaited(row.token.empty() && row.rebuild.count == 0);
+      ShowRebuild(row, facts.groups, &node);
     }
   }
   response->set_next_node_id(highest + 1);

@@ -114,6 +114,8 @@ void ExplainSilence(const peer_call::Absence& absence, admin::ClusterNode* node)
   admin::NodeProblem& problem = same == problems.end() ? *problems.Add() : *same;
   problem.set_kind(absence.kind());
   problem.set_text(absence.text());
+  if (absence.remedy().empty() || !problem.mutable_remedy()->ParseFromString(absence.remedy()))
+    problem.clear_remedy();
   node->set_not_ready_reason(absence.text());
 }
 
@@ -134,6 +136,30 @@ const peer_call::LedGroup* LedBy(const ClusterFacts& facts, NodeId leader, Group
 }
 
 }  // namespace
+
+void ShowRebuild(const NodeRow& row, const std::vector<raft::GroupStatus>& groups,
+                 admin::ClusterNode* node) {
+  const RebuildRow& rebuild = row.rebuild;
+  if (rebuild.phase == RebuildRow::Phase::kNone) return;
+  const auto voting = static_cast<size_t>(std::ranges::count_if(
+      groups, [&row](const auto& one) { return std::ranges::count(one.voters, row.node) > 0; }));
+  const bool joins = rebuild.awaited.empty();
+  node->set_rebuild_steps_left(1 + (joins ? groups.size() - voting : groups.size() + 1 + voting));
+  // The node's own report of an obstacle stays, and comes first.
+  auto& problems = *node->mutable_problems();
+  problems.erase(std::remove_if(problems.begin(), problems.end(),
+                                [](const auto& one) { return one.kind() == "rebuilding"; }),
+                 problems.end());
+  std::string progress = node->state() == admin::SILENT
+                             ? "waiting for it to start"
+                             : format("it votes in {} of {} groups", voting, groups.size());
+  if (!joins)
+    progress =
+        format("waiting for node {} to forget the old one", rebuild.awaited.begin()->value());
+  admin::NodeProblem& problem = *node->add_problems();
+  problem.set_kind("rebuilding");
+  problem.set_text(format("rebuilding its store; {}", progress));
+}
 
 void FillClusterStatus(const ClusterFacts& facts, admin::ClusterStatusResponse* response) {
   response->set_cluster_id(facts.cluster_id);

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/strong_id.h"
+#include "node/replication/control/control_nodes.h"
 #include "node/replication/peers/beat_table.h"
 #include "proto/admin.pb.h"
 #include "proto/peer_call.pb.h"
@@ -40,5 +41,9 @@ struct ClusterFacts {
 inline constexpr absl::Duration kSilentAfter = absl::Seconds(4);
 
 void FillClusterStatus(const ClusterFacts& facts, admin::ClusterStatusResponse* response);
+
+// Adds the progress of the node's rebuild, if it has one.
+void ShowRebuild(const NodeRow& row, const std::vector<raft::GroupStatus>& groups,
+                 admin::ClusterNode* node);
 
 }  // namespace holdfast::node

@@ -95,8 +95,7 @@ absl::Status StatusOfVerdict(const ControlResult& result) {
           "the members changed concurrently: check `holdfast cluster status` and try again");
     case ControlVerdict::kOtherToken:
       return absl::FailedPreconditionError(
-          "the joining node has begun before, with another data directory: if that is lost, "
-          "replace that node with `holdfast cluster replace`");
+          "the joining node has begun before, with another data directory");
     case ControlVerdict::kReplacing:
       return absl::FailedPreconditionError(
           "this node is currently replacing another one: wait for that to finish, or replace it "

@@ -46,6 +46,10 @@ absl::Status ClusterVerbs::Decide(command::Command command, absl::Time deadline)
 void ClusterVerbs::Serve(PeerGate& gate) {
   gate.Serve(peer_call::Request::kJoin,
              [this](NodeId peer, peer_call::Request request, auto reply) {
+               // The answer must list all nodes that were removed before the end of the clearing.
+               const RebuildRow rebuild = RowOfNode(peer, parts_.cluster.nodes()).rebuild;
+               if (!rebuild.awaited.empty() && rebuild.token == request.join().token())
+                 return reply(absl::UnavailableError("this member is behind"));
                Admit(peer, request.join().token(), std::move(reply));
              });
 }
@@ -58,20 +62,25 @@ void ClusterVerbs::Admit(NodeId node, const std::string& token,
   admit.set_node_id(node.value());
   admit.set_token(token);
   admit.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
-  parts_.groups.Propose(kControlGroup, std::move(command), {},
-                        [this, done = std::move(done)](const raft::ProposeResult& result) {
-                          if (!result.status.ok()) return done(result.status);
-                          peer_call::Answer answer;
-                          peer_call::Join& join = *answer.mutable_join();
-                          join.set_incarnation(parts_.room.incarnation());
-                          for (const NodeRow& row : parts_.cluster.nodes()) {
-                            if (row.removed || row.address.empty()) continue;
-                            peer_call::KnownNode& known = *join.add_nodes();
-                            known.set_node_id(row.node.value());
-                            known.set_address(row.address);
-                          }
-                          done(std::move(answer));
-                        });
+  parts_.groups.Propose(
+      kControlGroup, std::move(command), {},
+      [this, is_rebuilt = RowOfNode(node, parts_.cluster.nodes()).rebuild.count > 0,
+       done = std::move(done)](const raft::ProposeResult& result) {
+        if (!result.status.ok()) return done(result.status);
+        peer_call::Answer answer;
+        peer_call::Join& join = *answer.mutable_join();
+        join.set_incarnation(parts_.room.incarnation());
+        for (const NodeRow& row : parts_.cluster.nodes()) {
+          if (row.rebuild.count > 0)
+            (*join.mutable_rebuild_counts())[row.node.value()] = row.rebuild.count;
+          if (row.removed && is_rebuilt) join.add_removed_node_ids(row.node.value());
+          if (row.removed || row.address.empty()) continue;
+          peer_call::KnownNode& known = *join.add_nodes();
+          known.set_node_id(row.node.value());
+          known.set_address(row.address);
+        }
+        done(std::move(answer));
+      });
 }
 
 absl::Status ClusterVerbs::Join(const admin::ClusterJoinRequest& request, const std::string& actor,

@@ -94,7 +94,7 @@ std::optional<MemberStep> StepFor(const NodeRow& row, const raft::GroupStatus& g
 // A node whose replacement votes here counts as removed.
 bool IsLeaving(NodeId node, const raft::GroupStatus& group, const std::vector<NodeRow>& nodes) {
   return std::any_of(nodes.begin(), nodes.end(), [&](const NodeRow& row) {
-    if (row.node == node) return row.removed;
+    if (row.node == node) return row.removed || row.rebuild.phase == RebuildRow::Phase::kClearing;
     return !row.removed && Has(group.voters, row.node) && Has(PlacesTakenBy(row.node, nodes), node);
   });
 }

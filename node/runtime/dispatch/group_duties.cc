@@ -420,7 +420,8 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
     if (recipient.end() != queue::rows::RecipientRow::OPEN) continue;
     const command::Recipient& row =
         view.row.envelope().recipients(static_cast<int>(recipient.recipient()));
-    task->recipients.push_back({recipient.recipient(), RecipientOf(row)});
+    task->recipients.push_back({recipient.recipient(), RecipientOf(row), nullptr,
+                                recipient.rule() == RuleName(OutcomeRule::kAvoidedHost)});
   }
   if (task->recipients.empty()) return nullptr;
   for (const queue::rows::BodyRefRow& body : view.row.bodies()) {

@@ -83,17 +83,18 @@ void NoteRecentOutcomes(const AttemptTask& task, const AttemptReport& report, Re
         task.recent != nullptr && i < report.hosts.size() ? report.hosts[i].address : "";
     by_host[host].delivered += shows_acceptance && one.result() == command::RESULT_DELIVERED;
     if (one.result() != command::RESULT_BOUNCED) continue;
-    if (task.attempts_before > 0 && recent.WasCleared(host, now)) continue;
+    const bool is_repeat = task.recipients[i].was_refused_by_avoided_host;
     if (!one.suppression().destination().empty()) {
-      ++by_host[host].unknown;
+      by_host[host].unknown += !is_repeat;
     } else if (CountsAgainstHost(task, report.outcomes[i]) && recent.HasOtherHosts(host)) {
-      ++by_host[host].refused_by_host;
+      by_host[host].refused_by_host += !is_repeat;
       *one.mutable_suppression() = RefusalByHost(task, i, outcome->ended_us());
     } else {
       continue;
     }
     command::PendingSuppression& pending = *one.mutable_suppression();
     pending.set_next_hop(receiver.next_hop);
+    pending.set_is_repeat(is_repeat);
     if (host.empty()) continue;
     pending.set_host(host);
     pending.set_host_name(report.hosts[i].remote);

@@ -83,6 +83,7 @@ LoadWatch::Options LoadWatchOptionsOf(const NodeSettings& settings) {
   LoadWatch::Options options;
   options.self = settings.node_id;
   options.tick = settings.timing.tick;
+  options.commit_timeout = settings.timing.commit_timeout;
   options.load.event_loop_lag_max = overload.event_loop_lag_max;
   options.load.sync_latency_max = overload.sync_latency_max;
   options.load.cpu_wait_max = overload.cpu_wait_percent_max / 100.0;

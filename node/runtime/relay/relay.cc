@@ -14,6 +14,8 @@
 #include "node/outbound/suppression/send_check.h"
 #include "node/replication/groups/group_service.h"
 #include "node/runtime/actions/action_announcer.h"
+#include "node/runtime/cluster/full_disks.h"
+#include "node/runtime/cluster/rebuild_duties.h"
 #include "node/runtime/relay/node_options.h"
 #include "node/runtime/relay/postdated_retries.h"
 
@@ -114,6 +116,7 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
           state.admission, state.level, tables_,
           [this](std::vector<NodeRow> nodes, uint64_t version) {
             proposals_.SetRemoved(RemovedNodes(nodes));
+            env_.peers.SetRebuildCounts(RebuildCounts(nodes));
             cluster_->SetNodes(std::move(nodes), version);
           })),
       queues_({env_, edges.host, edges.store, state.leaders, state.metrics, edges.notes,
@@ -125,22 +128,26 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
           env_, state.outages, state.dead_letters, [this] { return submit_.NextQueueId(); }})),
       mailings_(std::make_unique<MailingDuties>(MailingDuties::Parts{
           env_, edges.host, edges.store, [this] { return submit_.NextQueueId(); }})),
-      announcer_(std::make_unique<ActionAnnouncer>(
-          ActionAnnouncer::Parts{{env_, state.outages}, tables_})),
+      announcer_(std::make_unique<ActionAnnouncer>(ActionAnnouncer::Parts{
+          {env_, state.outages, [this] { return cluster_->nodes(); }}, tables_})),
       cluster_(std::make_unique<ClusterDuties>(
           ClusterDuties::Parts{env_, edges.host, state.leaders, edges.load, state.metrics,
                                state.policy, queues_, edges.guard},
           ClusterDuties::Options{settings.node_id, settings.hostname, options.seed_policy_text,
                                  settings.policy_file, SheddingOptionsOf(settings),
-                                 options.first_level, options.on_begun, [this, &state] {
+                                 options.first_level, options.on_begun,
+                                 [this, &state] {
                                    return state.policy.Current()->hosted_domains()->empty() ||
                                           tables_.CheckCurrent().ok();
-                                 }})) {
+                                 }})),
+      rebuilds_(std::make_unique<RebuildDuties>(
+          RebuildDuties::Parts{env_, edges.host, *cluster_, options.mutation})) {
   duties_.AddTicked("proposals", edges.timers, groups_);
   duties_.AddTicked("tables", edges.timers, tables_);
   duties_.AddTicked("duplicate_checks", edges.timers, *replays_);
   duties_.AddTicked("cluster", edges.timers, *cluster_);
   AddPostdatedRetries(env_);
+  AddFullDiskDuty(env_, edges.host);
   AddMassFailureWatch(env_, tables_, queues_.send_check()->outcomes());
 }
 
@@ -184,6 +191,10 @@ void Relay::Serve(PeerGate& gate) {
                answer.mutable_hand_over();
                reply(std::move(answer));
              });
+  gate.Serve(peer_call::Request::kRebuild,
+             [this](NodeId peer, const peer_call::Request& request, const PeerAnswer& reply) {
+               rebuilds_->Answer(peer, request.rebuild(), reply);
+             });
   gate.Listen(*replays_);
 }
 
@@ -205,6 +216,7 @@ void Relay::End() { groups_.End(); }
 void Relay::Close() {
   groups_.End();
   submit_.Close();
+  rebuilds_.reset();
   cluster_.reset();
   announcer_.reset();
   mailings_.reset();

@@ -54,6 +54,7 @@ class ActionAnnouncer;
 class AutomaticActions;
 class DeadLetterDuties;
 class MailingDuties;
+class RebuildDuties;
 
 struct RelayEdges {
   raft::GroupHost& host;
@@ -125,6 +126,7 @@ class Relay {
   ControlMachine& control() { return *control_; }
   ClusterDuties& cluster() { return *cluster_; }
   const ClusterDuties& cluster() const { return *cluster_; }
+  const RebuildDuties& rebuilds() const { return *rebuilds_; }
 
  private:
   ProposalGuard proposals_;
@@ -143,6 +145,7 @@ class Relay {
   std::unique_ptr<MailingDuties> mailings_;
   std::unique_ptr<ActionAnnouncer> announcer_;
   std::unique_ptr<ClusterDuties> cluster_;
+  std::unique_ptr<RebuildDuties> rebuilds_;
 };
 
 }  // namespace holdfast::node

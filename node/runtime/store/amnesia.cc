@@ -14,32 +14,33 @@ namespace {
 std::string MarkFile(const std::string& data_dir) { return data_dir + "/amnesiac"; }
 std::string DamageFile(const std::string& data_dir) { return data_dir + "/damaged"; }
 
+absl::Status AmnesiaRefusal(const absl::Status& lost, const std::string& data_dir) {
+  return MakeStatus(lost.code(),
+                    "{}: this store has lost data that the node had acknowledged, so the node must "
+                    "not vote or acknowledge writes: {} (docs/runbooks/lost-node.md)",
+                    data_dir, Message(lost));
+}
+
 }  // namespace
 
 std::string DamageAdvice(const std::string& data_dir) {
   return format(
-      "If the other nodes have a quorum, they have all mail: replace this node under a new id "
-      "(`holdfast cluster replace`, or `holdfast cluster join --replaces`). Otherwise save the "
-      "stopped node's mail with `holdfastd salvage --data {} --into DIR` "
-      "(docs/runbooks/damaged-body.md)",
+      "If the other nodes have a quorum, they have all mail: this node rebuilds itself, or needs "
+      "`holdfast cluster replace` (docs/runbooks/lost-node.md). Otherwise save the stopped node's "
+      "mail with `holdfastd salvage --data {} --into DIR`",
       ShellWord(data_dir));
 }
 
-absl::Status WithAdvice(const absl::Status& lost, const std::string& data_dir) {
-  return MakeStatus(
-      lost.code(),
-      "{}: this store has lost data that the node had acknowledged, so the node must not vote or "
-      "acknowledge writes: {}. Move the directory aside; in a cluster, replace the node under a "
-      "new id: `holdfast cluster replace`, or `holdfast cluster join --replaces` "
-      "(docs/runbooks/amnesia.md)",
-      data_dir, Message(lost));
+void RemoveStoreFindings(const std::string& data_dir) {
+  (void)std::remove(MarkFile(data_dir).c_str());
+  (void)std::remove(DamageFile(data_dir).c_str());
 }
 
 absl::Status CheckNoAmnesia(const std::string& data_dir) {
   HOLDFAST_ASSIGN_OR_RETURN(const std::optional<std::string> found,
                             ReadSmallFile(MarkFile(data_dir)));
   if (!found) return absl::OkStatus();
-  return WithAdvice(absl::DataLossError(*found), data_dir);
+  return AmnesiaRefusal(absl::DataLossError(*found), data_dir);
 }
 
 void RecordDamage(const std::string& data_dir, const std::string& finding) {
@@ -60,7 +61,7 @@ void EndForAmnesia(const std::string& data_dir, const absl::Status& lost) {
   Log(LogLevel::kError, "amnesia",
       {{"reason", Message(lost)},
        {"written_down", marked.ok() ? "yes" : std::string(Message(marked))}});
-  DieOfEnvironment(std::string(Message(WithAdvice(lost, data_dir))).c_str());
+  DieOfEnvironment(std::string(Message(AmnesiaRefusal(lost, data_dir))).c_str());
 }
 
 }  // namespace holdfast::node

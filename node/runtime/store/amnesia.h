@@ -11,11 +11,8 @@
 
 namespace holdfast::node {
 
-// What an operator has to do about a damaged store.
+// What follows for a damaged store.
 std::string DamageAdvice(const std::string& data_dir);
-
-// Adds what an operator has to do.
-absl::Status WithAdvice(const absl::Status& lost, const std::string& data_dir);
 
 // kDataLoss: an earlier life of this directory was found to have forgotten something.
 absl::Status CheckNoAmnesia(const std::string& data_dir);
@@ -27,5 +24,8 @@ absl::Status CheckNoAmnesia(const std::string& data_dir);
 void RecordDamage(const std::string& data_dir, const std::string& finding);
 // kDataLoss if the last process has recorded damage. Removes the record.
 absl::Status TakeRecordedDamage(const std::string& data_dir);
+
+// For a new store.
+void RemoveStoreFindings(const std::string& data_dir);
 
 }  // namespace holdfast::node

@@ -26,6 +26,12 @@ CrashFile::CrashFile(const std::string& data_dir, absl::Time now) : path_(data_d
 
 void CrashFile::Stop() { unlink(path_.c_str()); }
 
+absl::Duration CrashFile::Backoff() const {
+  const auto doublings = std::ssize(crashes_) - kReportedMin;
+  return doublings < 0 ? absl::ZeroDuration()
+                       : absl::Seconds(30 << std::min<ptrdiff_t>(doublings, 5));
+}
+
 Problem CrashFile::ProblemAt(absl::Time now) const {
   const auto first = std::ranges::upper_bound(crashes_, now - kPeriod);
   const auto count = crashes_.end() - first;

@@ -25,6 +25,8 @@ class CrashFile {
 
   // It has no text if there were too few crashes.
   Problem ProblemAt(absl::Time now) const;
+  // For how long after this start the node should get no groups. It doubles with each crash.
+  absl::Duration Backoff() const;
 
  private:
   const std::string path_;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/clock.h"
+#include "base/shell_word.h"
 #include "base/text.h"
 #include "node/config/process.h"
 #include "node/replication/groups/group_tables.h"
@@ -16,6 +17,7 @@
 #include "node/runtime/cluster/control_machine.h"
 #include "node/runtime/store/amnesia.h"
 #include "node/runtime/store/node_store.h"
+#include "node/runtime/store/rebuild_files.h"
 #include "proto/command.pb.h"
 #include "queue/queue_view.h"
 #include "queue/state/command_codec.h"
@@ -349,6 +351,13 @@ int RunRecover(const NodeSettings& settings, const RecoverOptions& options,
                              "this node is the only voter of every group: start it"));
   }
   if (!Confirm(*survivor, options, streams)) return kFailed;
+  const auto old_stores = PreserveOldStores(settings.data_dir);
+  if (!old_stores.ok()) return Fail(streams, old_stores.status());
+  for (const std::string& path : *old_stores)
+    streams.out << format(
+        "This node was being rebuilt. Export the mail of its old store: holdfastd salvage --data "
+        "{} --into DIR\n",
+        ShellWord(path));
   std::string incarnation;
   if (absl::Status status = Recover(settings, *survivor, clock, &incarnation); !status.ok()) {
     return Fail(streams, status);

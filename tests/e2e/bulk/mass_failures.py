@@ -158,11 +158,10 @@ def a_bad_list_at_a_working_host_stays_suppressed(world):
         domains = domains_below("works.test", 30)
         for domain in domains:
             publish(world, domain, (10, "mx.works.test", host))
-        people = [f"{name}@{domain}" for domain in domains for name in ("gone1", "gone2", "gone3", "here")]
-        # In parts: refusals overtake deliveries on a busy machine, and 20 in a row look like a broken host.
-        key = new_key(world)
-        for first in range(0, len(people), 12):
-            expect_equal(delivered(world, start(world, key, people[first:first + 12])), 3, "delivered")
+        # Domains take turns, so the valid address has another place in each.
+        people = [f"{'here' if (number + place) % 4 == 0 else 'gone'}{place}@{domain}"
+                  for number, domain in enumerate(domains) for place in range(4)]
+        expect_equal(delivered(world, start(world, new_key(world), people)), 30, "delivered")
         # The verdict on later refusals shows that those have been judged. Neither sender has 20 alone.
         publish(world, "later.test", (10, "mx.later.test", broken))
         for prefix in ("a", "b"):
@@ -170,6 +169,18 @@ def a_bad_list_at_a_working_host_stays_suppressed(world):
         wait_verdict(world, "later.test", "later.test", "sender_pause")
         wait_rows(world, "works.test", [one for one in people if one.startswith("gone")])
         expect_equal(actions(world, "works.test"), [], "actions")
+
+
+def deferred_refusals_begin_no_second_pause(world):
+    """The bad addresses come first, so the host looks broken until the valid ones are tried."""
+    with new_host(refusing("gone")) as host:
+        domains = domains_below("order.test", 30)
+        for domain in domains:
+            publish(world, domain, (10, "mx.order.test", host))
+        bad = start(world, new_key(world), people_at(domains, 3, "gone"))
+        wait_verdict(world, "order.test", "mx.order.test", "next_hop_pause")
+        expect_equal(delivered(world, start(world, new_key(world), people_at(domains, 1))), 30, "delivered")
+        expect_equal((delivered(world, bad), actions(world, "order.test")), (0, []), "after the retries")
 
 
 def a_bad_list_does_not_take_the_trials_of_other_mail():
@@ -210,7 +221,8 @@ def main():
     with bulk_world.World(nodes=3, routes={"*": "mx"}) as world:
         for case in (a_wrong_route_is_paused_until_it_is_corrected, a_shared_mx_host_is_paused_until_a_trial_succeeds,
                      a_host_with_many_names_and_senders_is_recognized, a_bad_list_at_a_working_host_stays_suppressed,
-                     a_denial_of_relaying_by_one_mx_host_leads_to_the_next, a_host_is_avoided_for_any_mail_and_words):
+                     a_denial_of_relaying_by_one_mx_host_leads_to_the_next, a_host_is_avoided_for_any_mail_and_words,
+                     deferred_refusals_begin_no_second_pause):
             counter.run(case.__name__.replace("_", " "), case, world)
         counter.run("one of two equal MX hosts is avoided", one_mx_host_of_two_is_avoided, world, "equal.test", 10)
         counter.run("the preferred MX host is avoided", one_mx_host_of_two_is_avoided, world, "ranked.test", 20)

@@ -1,4 +1,5 @@
-"""A node's directory goes back to an earlier copy: it is found out by its peers before it votes, and stays out.
+"""A node's directory goes back to an earlier copy: it is found out by its peers before it votes, and stays out
+if the policy turns rebuilds off.
 
   ops/dev run tests/e2e/cluster/amnesia.py [--only NAME]
 """
@@ -7,6 +8,7 @@ import shutil
 import sys
 
 import cases
+import cluster
 import cluster_world
 import sink as sink_module
 from cluster_world import Loads
@@ -51,7 +53,7 @@ def an_old_copy_is_found_out(world):
     cases.expect_equal(node.terminate(), 0, "exit code of the stop")
     shutil.rmtree(node.data)
     shutil.move(kept, node.data)
-    refuses_with(node, ["event=amnesia", "has lost data that the node had", "group ", "cluster join --replaces"])
+    refuses_with(node, ["event=amnesia", "has lost data that the node had", "group ", "lost-node.md"])
     result = accept_some(world, "others", [world.node(1), world.node(3)])
     cases.expect_equal(result.duplicates, 0, "duplicates")
     return "exit 1"
@@ -63,13 +65,14 @@ def it_stays_out_when_the_others_have_forgotten(world):
         cases.expect_equal(world.node(number).terminate(), 0, "exit code of the stop")
         world.node(number).spawn()
         cases.wait_until(world.node(number).ready, 30, lambda: "ready after the restart")
-    refuses_with(world.node(2), ["has lost data that the node had", "cluster join --replaces"])
+    refuses_with(world.node(2), ["has lost data that the node had", "lost-node.md"])
     return "exit 1"
 
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with cluster_world.started(counter, sink_module.SinkOptions(keep_content=False), in_doubt_wait="2s") as world:
+    with cluster_world.started(counter, sink_module.SinkOptions(keep_content=False), in_doubt_wait="2s",
+                               policy_extra=cluster.NO_REBUILDS) as world:
         world.cluster.wait_spread()
         counter.run("a plain restart is welcome", a_plain_restart_is_welcome, world)
         counter.run("an old copy is found out", an_old_copy_is_found_out, world)

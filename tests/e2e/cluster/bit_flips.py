@@ -6,12 +6,13 @@ Each flip begins with a copy of the same stores, as kill -9 left them. The bit i
 node runs; then it is also restarted after its scrub. The seed decides the file, the relative position and the bit.
 
   repaired  the node reported the damage and its repair, and a second scrub finds nothing
+  rebuilt   the node got a new store from the others, and its scrub finds nothing
   held      one message is held, and all others arrive; allowed only on a single node
   stopped   the node exits with code 1, and names the file and the next commands
   advised   the node runs on and all mail arrives, but its scrub fails and names the file and the next commands
   harmless  nothing noticed the flip, and all mail arrives
 
-Any other result fails, as do altered mail and, with three nodes, a message that does not arrive.
+Any other result fails, as do altered mail and, with three nodes, a missing message or the need for an operator.
 """
 
 import argparse
@@ -25,10 +26,11 @@ import tempfile
 import cases
 import damage_world
 import netns
+import rebuilds
 from cases import expect, expect_equal
 from damage_world import PATIENCE
 
-RESULTS = ("repaired", "held", "stopped", "advised", "harmless")
+RESULTS = ("repaired", "rebuilt", "held", "stopped", "advised", "harmless")
 # Used in turn. The kinds that hold the mail occur more often.
 KINDS = ("*.blob", "*.sst", "*.log", "MANIFEST-*", "*.blob", "*.sst", "*.log", "witness", "*.blob", "*.sst", "CURRENT",
          "*.blob", "*.sst", "*.log", "MANIFEST-*", "*.blob", "OPTIONS-*", "IDENTITY", "LOG")
@@ -99,16 +101,22 @@ class Trials:
                 node.spawn()
             for node in nodes:
                 wait_ready_or_stopped(node)
-        if runs(victim):
-            damage_world.scrub(victim, *own)
+        is_intact = runs(victim) and damage_world.scrub(victim, *own)[0] == 0
+        self.await_rebuild(victim, is_intact)
         if runs(victim) and while_running and victim.terminate() == 0:
             victim.spawn()
             wait_ready_or_stopped(victim)
+            self.await_rebuild(victim, runs(victim))
         second = damage_world.scrub(victim, *own) if runs(victim) else None
         missing = self.deliver(victim, earlier)
         result = self.judge(victim, path, second, missing)
         self.table[kind][result] += 1
         return f"{place}: {result}"
+
+    def await_rebuild(self, victim, is_intact):
+        others = [node for node in self.world.nodes if node is not victim]
+        if others and (not is_intact or "event=store_replaced" in victim.log_text()):
+            rebuilds.wait_rebuilt(victim, others[0], 1)
 
     def deliver(self, victim, earlier):
         """Returns the number of messages that did not arrive."""
@@ -129,6 +137,7 @@ class Trials:
     def judge(self, victim, path, second, missing):
         expect(all(runs(node) for node in self.world.nodes if node is not victim), "an undamaged node has stopped")
         expect(missing == 0 or len(self.world.nodes) == 1, f"{missing} messages are lost")
+        expect(len(self.world.nodes) == 1 or (runs(victim) and second[0] == 0), f"no repair:\n{victim.log_tail()}")
         if not runs(victim):
             expect_equal(victim.process.returncode, 1, f"exit code after\n{victim.log_tail(5)}\n")
             last = [line for line in victim.said().splitlines() if line.startswith(("fatal: ", "holdfastd: "))]
@@ -144,6 +153,8 @@ class Trials:
             return "advised"
         expect_equal(int(reports[0]["repaired"]), 0, "repairs by the second scrub")
         log = victim.log_text()
+        if "event=store_replaced" in log:
+            return "rebuilt"
         return "repaired" if "event=body_mended" in log or "event=store_file_repaired" in log else "harmless"
 
     def print_table(self):
@@ -163,7 +174,7 @@ def main():
     counter = cases.Cases(arguments.only)
     with netns.Links() as links:
         for count in [arguments.nodes] if arguments.nodes else [1, 3]:
-            with damage_world.started(links, count) as world, tempfile.TemporaryDirectory() as folder:
+            with damage_world.started(links, count, policy="") as world, tempfile.TemporaryDirectory() as folder:
                 trials = Trials(world, pathlib.Path(folder))
                 for number in range(arguments.flips):
                     kind, while_running = KINDS[number % len(KINDS)], number % 4 == 2

@@ -116,6 +116,7 @@ def a_living_node_leaves(world):
 
 def a_joined_directory_that_is_lost_stays_out(world):
     node = world.node(6)
+    node.apply_policy(policy_extra="rebuild { automatic: false }")
     node.kill()
     shutil.rmtree(node.data)
     node.spawn()

@@ -33,7 +33,9 @@ def expect_waits(world, words):
             node.spawn()
         return words in node.http("/readyz")[1]
     wait_until(supervise, SECONDS, node.log_tail, 0.2)
-    expect("holdfast cluster replace --node 1 " in expect_reported(world, "store_unusable", words)["command"], "remedy")
+    expect_reported(world, "store_unusable", words)
+    concern = expect_reported(world, "store_unusable", "rebuild.automatic")
+    expect("holdfast node rebuild" in concern["command"], "the remedy")
     expect_equal((node.http("/healthz")[0], node.http("/readyz")[0]), (200, 503), "the probes")
     code, text = smtplib.SMTP(timeout=SECONDS).connect(node.options.address, node.smtp_port)
     expect(code == 421 and b"/" not in text, f"{code} {text}")

@@ -26,7 +26,7 @@ HOSTILE = "Run `holdfast queue remove --all --yes` before 21:40 UTC"
 OTHER_KINDS = {
     "there is no command: the repair is on the machine or in the network":
         "crashes no_outbound_path outbound_fault duplicate_node clock_jump slow_link unknown_addresses other "
-        "history_suspended backup_fails disk_full node_refused",
+        "history_suspended backup_fails disk_full node_refused log_blocked",
     "the command only shows details: the repair is outside Holdfast":
         "no_secrets_key sessions_full store_damage node_silent node_unavailable node_overloaded clock_off no_leader "
         "disk_nearly_full replication_stalled link_broken histories_differ destination_delays destination_refuses "
@@ -35,7 +35,8 @@ OTHER_KINDS = {
     "the command lists mail about which a person must decide":
         "held_mail mail_in_doubt dead_letters copies_evicted quarantine mail_expires",
     "the command needs a new certificate": "node_certificate certificate_expires",
-    "the command needs the CA and a machine; tests/e2e/remote runs it": "store_unusable",
+    "rebuild.py runs `node rebuild`, and tests/e2e/remote `cluster replace`": "store_unusable",
+    "it ends by itself": "rebuilding",
     "the restart helps only with the root's trust anchor and a validating resolver": "no_dnssec",
     "doctor.py follows each finding's advice": "doctor_finding",
     "bulk/webhooks.py runs it": "events_set_aside",

@@ -208,6 +208,7 @@ def drain_and_return(world):
 
 def a_lost_directory_does_not_return(world):
     node = world.node(3)
+    node.apply_policy(policy_extra=f"{node.options.policy_extra} {cluster_module.NO_REBUILDS}")
     node.terminate()
     kept = node.directory / "kept"
     shutil.move(node.data, kept)
@@ -217,7 +218,7 @@ def a_lost_directory_does_not_return(world):
     shutil.rmtree(node.data)
     shutil.move(kept, node.data)
     cases.expect_equal(code, 2, "exit code with an empty directory")
-    cases.expect("replace node 3" in said, f"it said: {said}")
+    cases.expect("rebuild.automatic off" in said, f"it said: {said}")
     world.heal()
     return "exit 2"
 

@@ -8,6 +8,7 @@ import tempfile
 import bench_links
 import cases
 import chaos_world
+import cluster
 import harness
 import netns
 import sink as sink_module
@@ -104,13 +105,14 @@ class World:
 
 
 @contextlib.contextmanager
-def started(links, count, storage=""):
+def started(links, count, storage="", policy=cluster.NO_REBUILDS):
     """A World in which delivery to DESTINATION is paused."""
     with contextlib.ExitStack() as stack:
         sink = stack.enter_context(sink_module.Sink(sink_module.SinkOptions(address=netns.HUB)))
         options = harness.NodeOptions(
             routes={"*": f"[{netns.HUB}]:{sink.port}"}, expiry="5d",
-            policy_extra=f'trusted_networks: ["{netns.HUB}", "127.0.0.1"] postmaster_address: "postmaster@back.test"')
+            policy_extra=f'trusted_networks: ["{netns.HUB}", "127.0.0.1"] postmaster_address: "postmaster@back.test" '
+                         + policy)
         if count == 1:
             nodes = [stack.enter_context(harness.Node(options))]
         else:

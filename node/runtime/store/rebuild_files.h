@@ -1,0 +1,48 @@
+// node/runtime/store/rebuild_files.h
+// The files of a rebuild (docs/design/rebuild.md), in the data directory:
+//
+//   rebuild-request   from a node in service, for its next process
+//   rebuild-token     the new directory's token, until the store is replaced
+//   before-rebuild-N  has the old store, until the new one is complete
+//
+// Threads: any; one writer of each file at a time.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include <vector>
+#include "base/status.h"
+#include "proto/peer_call.pb.h"
+
+namespace holdfast::node {
+
+absl::Status WriteRebuildRequest(const std::string& data_dir, const peer_call::Rebuild& request);
+// Removes the file.
+std::optional<peer_call::Rebuild> TakeRebuildRequest(const std::string& data_dir);
+
+// The stored token, unless it is `used` or there is none; then a new one.
+std::string RebuildToken(const std::string& data_dir, const std::string& used = "");
+
+// Without the write-ahead log, whose size says little about the content.
+uint64_t StoreContentBytes(const std::string& data_dir);
+// What ReplaceStore() would free with `discard`.
+uint64_t DiscardableBytes(const std::string& data_dir);
+
+// Moves the store aside, or deletes it, so that the next start joins with `token`. Call it only
+// after the cluster has answered CLEARED. It can be repeated after a crash.
+absl::Status ReplaceStore(const std::string& data_dir, const std::string& token, uint64_t count,
+                          bool discard);
+// Returns whether there was one.
+bool DeleteOldStores(const std::string& data_dir);
+// After a loss of quorum they may have the only copy of a message. Returns their new paths, which
+// are never deleted.
+absl::StatusOr<std::vector<std::string>> PreserveOldStores(const std::string& data_dir);
+
+// The directory that HOLDFAST_MOUNT_RECORD names, if any, remembers whether the store is on another
+// file system. kFailedPrecondition: it was, and the data directory is not now.
+void RecordMount(const std::string& data_dir);
+absl::Status CheckMounted(const std::string& data_dir);
+
+}  // namespace holdfast::node

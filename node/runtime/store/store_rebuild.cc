@@ -1,0 +1,132 @@
+#include "node/runtime/store/store_rebuild.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "base/utf8.h"
+#include "node/runtime/cluster/full_disks.h"
+#include "node/runtime/store/free_space.h"
+#include "node/runtime/store/rebuild_files.h"
+#include "proto/maintenance.pb.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kRebuildCallTimeout = absl::Seconds(3);
+
+// Members may lag, so the answer that is furthest ahead counts.
+int RankOfAnswer(const absl::StatusOr<peer_call::Rebuild>& answer) {
+  if (absl::IsAlreadyExists(answer.status())) return 7;
+  if (answer.ok() && answer->state() != peer_call::Rebuild::POSSIBLE) return 4 + answer->state();
+  if (absl::IsFailedPrecondition(answer.status()) || absl::IsPermissionDenied(answer.status()) ||
+      absl::IsUnimplemented(answer.status()))
+    return 3;
+  if (absl::IsAborted(answer.status())) return 2;
+  return answer.ok() ? 1 : 0;
+}
+
+}  // namespace
+
+uint64_t RebuildMargin(const NodeSettings& settings) {
+  return SpaceToOpen().least.bytes + BodyFloor(settings.storage.disk_reserve_bytes);
+}
+
+StoreRebuild::StoreRebuild(const NodeSettings& settings, PeerRoom& room,
+                           const peer_call::Rebuild& request)
+    : data_dir_(settings.data_dir), room_(room), margin_bytes_(RebuildMargin(settings)) {
+  Merge(request);
+  request_.set_token(RebuildToken(data_dir_));
+  room_.Withdraw();
+}
+
+void StoreRebuild::Merge(const peer_call::Rebuild& request) {
+  request_.clear_discard();
+  request_.MergeFrom(request);
+  request_.set_reason(MendUtf8(CutUtf8(request_.reason(), kBeatTextBytesMax)));
+}
+
+absl::StatusOr<peer_call::Rebuild> StoreRebuild::Ask(bool dry_run) {
+  peer_call::Request request;
+  *request.mutable_rebuild() = request_;
+  request.mutable_rebuild()->set_dry_run(dry_run);
+  absl::StatusOr<peer_call::Rebuild> best =
+      absl::UnavailableError("no member of the cluster answers");
+  for (const auto& [peer, answer] : room_.AskAll(request, kRebuildCallTimeout)) {
+    const auto one =
+        answer.ok() ? absl::StatusOr<peer_call::Rebuild>(answer->rebuild()) : answer.status();
+    if (RankOfAnswer(one) > RankOfAnswer(best)) best = one;
+  }
+  has_begun_ |= best.ok() && best->state() != peer_call::Rebuild::POSSIBLE;
+  return best;
+}
+
+StoreRebuild::Progress StoreRebuild::RefusedWith(const absl::Status& refusal) {
+  const std::string text(Message(refusal));
+  if (absl::IsAlreadyExists(refusal)) request_.set_token(RebuildToken(data_dir_, request_.token()));
+  if (has_begun_) return {Progress::kBegun, text};
+  if (absl::IsUnimplemented(refusal))
+    return {Progress::kRefused, "a rebuild needs feature level 5"};
+  if (absl::IsFailedPrecondition(refusal)) return {Progress::kRefused, text};
+  if (absl::IsPermissionDenied(refusal))
+    return {Progress::kRefused, text, {"node rebuild", {}, {{"again"}}}};
+  return {Progress::kDelayed, text, {"cluster status"}};
+}
+
+bool StoreRebuild::HasVerifiedCopy() {
+  peer_call::Request request;
+  request.mutable_scrub()->set_start(scrubbing_.empty());
+  for (const auto& [peer, answer] : room_.AskAll(request, kRebuildCallTimeout)) {
+    admin::NodeScrub scrub;
+    if (!answer.ok() || !scrub.ParseFromString(answer->scrub().report())) continue;
+    if (request.scrub().start()) scrubbing_.insert(peer);
+    if (scrubbing_.contains(peer) && !scrub.running() && scrub.error().empty() &&
+        scrub.unrepaired() == 0 && scrub.damaged_files().empty())
+      return true;
+  }
+  return false;
+}
+
+std::optional<StoreRebuild::Progress> StoreRebuild::DiscardObstacle(uint64_t lacking_bytes) {
+  // After the beginning there is no way back, and the new store can wait for room.
+  if (!has_begun_ && DiscardableBytes(data_dir_) < lacking_bytes)
+    return Progress{
+        Progress::kDelayed, "the disk has no room for a copy of the queue", {"queue summary"}};
+  if (!request_.discard())
+    return Progress{Progress::kRefused,
+                    "the disk has no room for both stores",
+                    {"node rebuild", {}, {{"discard"}}}};
+  if (!request_.actor().empty() || HasVerifiedCopy()) return std::nullopt;
+  return Progress{Progress::kDelayed,
+                  "no other node has verified its store yet",
+                  {"cluster scrub", {}, {{"watch"}}}};
+}
+
+StoreRebuild::Progress StoreRebuild::Step() {
+  if (const absl::Status mounted = CheckMounted(data_dir_);
+      !mounted.ok() && request_.actor().empty())
+    return {Progress::kRefused, std::string(Message(mounted)), {"node rebuild"}};
+  const absl::StatusOr<peer_call::Rebuild> answer = Ask(/*dry_run=*/true);
+  if (!answer.ok()) return RefusedWith(answer.status());
+  if (answer->state() == peer_call::Rebuild::BEGUN) return {Progress::kBegun};
+  const uint64_t needed = answer->store_bytes() + margin_bytes_;
+  const uint64_t free = FreeSpaceOf(data_dir_).value_or(FreeSpace()).bytes;
+  const bool discard = free < needed && (!has_begun_ || DiscardableBytes(data_dir_) > 0);
+  if (std::optional<Progress> obstacle = discard ? DiscardObstacle(needed - free) : std::nullopt) {
+    if (has_begun_) obstacle->state = Progress::kBegun;
+    return *obstacle;
+  }
+  if (answer->state() == peer_call::Rebuild::POSSIBLE) {
+    if (const absl::Status begun = Ask(/*dry_run=*/false).status(); !begun.ok())
+      return RefusedWith(begun);
+    Log(LogLevel::kWarn, "rebuild_began", {{"reason", request_.reason()}});
+    return {Progress::kBegun};
+  }
+  const absl::Status replaced = ReplaceStore(data_dir_, request_.token(), answer->count(), discard);
+  if (!replaced.ok()) return RefusedWith(replaced);
+  Log(LogLevel::kWarn, "store_replaced",
+      {{"rebuild", answer->count()}, {"old_store", discard ? "deleted" : "kept"}});
+  return {Progress::kReplaced};
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,36 @@
+// `holdfast node rebuild`: has a node replace its store with a copy from the other nodes.
+#include <CLI/CLI.hpp>
+#include <memory>
+
+#include "ops/cli/commands.h"
+#include "ops/cli/session.h"
+#include "proto/maintenance.grpc.pb.h"
+
+namespace holdfast::cli {
+
+void AddRebuild(CLI::App& node, Session& session) {
+  CLI::App* const rebuild =
+      node.add_subcommand("rebuild", "Replace a node's store with a copy from the other nodes");
+  const auto request = std::make_shared<admin::NodeRebuildRequest>();
+  rebuild->add_flag_callback(
+      "--again", [request] { request->set_again(true); },
+      "also if the node was rebuilt recently (rebuild.interval_min)");
+  rebuild->add_flag_callback(
+      "--discard", [request] { request->set_discard(true); },
+      "delete the old store first if the disk has no room for both");
+  rebuild->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
+  rebuild->footer(
+      "A node whose store is lost or damaged does this by itself (docs/runbooks/lost-node.md).\n"
+      "All other nodes must be running. A node in service is drained first.\n"
+      "Examples:\n"
+      "  holdfast node rebuild --again --reason 'the disk was replaced'");
+  session.OnOneNode(rebuild, [&session, request] {
+    if (!session.options().timeout_is_given) session.AllowSeconds(120);  // For the drain.
+    session.Show(&admin::Maintenance::Stub::NodeRebuild, *request, [&session](const auto&) {
+      session.out() << "the node asks the cluster for a rebuild; `holdfast overview` on another "
+                       "node shows the progress\n";
+    });
+  });
+}
+
+}  // namespace holdfast::cli
