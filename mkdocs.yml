@@ -93,10 +93,8 @@ nav:
       - Salvage mail: runbooks/salvage.md
       - Rolling restart: runbooks/rolling-restart.md
       - Lost node: runbooks/lost-node.md
-      - Replace a node: runbooks/replace-a-node.md
       - Stalled replication: runbooks/stalled-replication.md
       - Divergent replicas: runbooks/divergent-replicas.md
-      - Data loss on a node: runbooks/amnesia.md
       - Full disk: runbooks/full-disk.md
       - Overloaded node: runbooks/overloaded-node.md
       - Stuck destination: runbooks/stuck-destination.md
@@ -158,6 +156,7 @@ nav:
       - Consensus: design/consensus.md
       - Failover: design/failover.md
       - Membership: design/membership.md
+      - Rebuilding a store: design/rebuild.md
       - Storage: design/storage.md
       - Salvage: design/salvage.md
       - Administration: design/administration.md
