@@ -218,7 +218,11 @@ class Installed:
         expect("holdfastd" in must(self.tree.run("perl", "-e", rule)), "a rule for our service")
 
     def purge_keeps_the_queue(self) -> None:
+        mount_record = TREE / "var/lib/holdfast-mount"
+        mount_record.mkdir()  # As systemd does.
+        (mount_record / "own-file-system").touch()
         run = self.tree.run("dpkg", "--purge", "holdfast")
+        expect(not mount_record.exists(), "the mount record is gone")
         expect("may contain queued mail" in must(run) + run.stderr, f"it says so: {run.stderr}")
         expect((TREE / "var/lib/holdfast/store").exists(), "the store")
         expect(not (TREE / "usr/sbin/holdfastd").exists(), "the program is gone")
