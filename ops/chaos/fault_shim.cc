@@ -3,6 +3,7 @@
 // a file says that the test maps and writes. Two int64, as the machine has them: what to add to the
 // wall clock in nanoseconds, and how long each sync of a file takes longer, in microseconds.
 // Two more are optional: an inode and an offset. A pread() that covers that byte fails with EIO.
+// A fifth is a SyncMode. Recorded syncs tell the test which bytes a power loss would discard.
 //
 //   LD_PRELOAD=fault_shim.so HOLDFAST_FAULTS=/tmp/faults holdfastd ...
 //
@@ -25,8 +26,10 @@
 
 #include <atomic>
 #include <cerrno>
+#include <climits>
 #include <cstdarg>
 #include <cstdint>
+#include <cstdio>
 #include <cstdlib>
 #include <ctime>
 
@@ -36,14 +39,22 @@ constexpr int64_t kNanosecondsASecond = 1'000'000'000;
 // Seconds since 1970 are above it, seconds since the boot below.
 constexpr int64_t kWallClockSeconds = 1'000'000'000;
 
+enum class SyncMode : int64_t {
+  kNormal,
+  kRecorded,  // Appends the inode and the synced length, two uint64, to $HOLDFAST_FAULTS.syncs.
+  kIgnored,
+};
+
 struct Faults {
   std::atomic<int64_t> wall_clock_ns;
   std::atomic<int64_t> sync_us;
   std::atomic<uint64_t> bad_inode;
   std::atomic<int64_t> bad_offset;
+  std::atomic<SyncMode> sync_mode;
 };
 
 const Faults* faults = nullptr;
+char syncs_path[PATH_MAX];
 
 template <typename Function>
 Function Next(const char* name, const char* version = nullptr) {
@@ -76,6 +87,7 @@ __attribute__((constructor)) void Open() {
   Find();
   const char* const path = getenv("HOLDFAST_FAULTS");
   if (path == nullptr) return;
+  snprintf(syncs_path, sizeof(syncs_path), "%s.syncs", path);
   const int file = open(path, O_RDONLY | O_CLOEXEC);
   if (file < 0) return;
   void* const mapped = mmap(nullptr, sizeof(Faults), PROT_READ, MAP_SHARED, file, 0);
@@ -102,6 +114,27 @@ void DelaySync() {
   if (delay_us <= 0) return;
   const timespec delay{delay_us / 1'000'000, delay_us % 1'000'000 * 1'000};
   nanosleep(&delay, nullptr);
+}
+
+void RecordSync(const struct stat& facts) {
+  const uint64_t record[] = {facts.st_ino, static_cast<uint64_t>(facts.st_size)};
+  const int file = open(syncs_path, O_WRONLY | O_APPEND | O_CLOEXEC);
+  // Without its record, the test would discard synced data and blame the program.
+  if (write(file, record, sizeof(record)) != sizeof(record)) abort();
+  close(file);
+}
+
+int SyncWith(Sync sync, int file) {
+  const SyncMode mode = faults == nullptr ? SyncMode::kNormal : faults->sync_mode.load();
+  if (mode == SyncMode::kIgnored) return 0;
+  // Measured first, because a sync need not cover what is written while it runs.
+  struct stat facts = {};
+  const bool records =
+      mode == SyncMode::kRecorded && fstat(file, &facts) == 0 && S_ISREG(facts.st_mode);
+  DelaySync();
+  const int result = sync(file);
+  if (result == 0 && records) RecordSync(facts);
+  return result;
 }
 
 }  // namespace
@@ -169,14 +202,12 @@ ssize_t pread(int file, void* buffer, size_t bytes, off_t offset) {
 
 int fsync(int file) {
   Find();
-  DelaySync();
-  return next_fsync(file);
+  return SyncWith(next_fsync, file);
 }
 
 int fdatasync(int file) {
   Find();
-  DelaySync();
-  return next_fdatasync(file);
+  return SyncWith(next_fdatasync, file);
 }
 
 }  // extern "C"

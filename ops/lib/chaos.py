@@ -1,9 +1,11 @@
 """`ops/dev chaos`: real nodes under load and faults that a seed draws; then everything heals, and an account is made.
 
   ops/dev chaos [--minutes M] [--seed S] [--nodes 3|5] [--rate N] [--only KIND]... [--mailing] [--features]
-                [--statements PERCENT] [--each]
+                [--statements PERCENT] [--each] [--short-faults] [--ignore-syncs]
 
-At no time is more than a minority harmed. Afterwards nothing that was acknowledged may be missing, each duplicate must
+Only a minority is harmed at a time, except by power loss, slow storage and repeated resets, which affect all nodes.
+A node with a wiped, damaged or outdated store must rebuild it without an operator.
+Afterwards nothing that was acknowledged may be missing, each duplicate must
 be one that the nodes' logs list as in doubt, nothing may have expired, the queue must be empty, all replicas equal, and
 no process may have ended by itself. During a partial failure (bridge, narrow links, no outbound, dropped large packets,
 tarpit) the cluster must go on accepting and delivering, and flipped bits must be repaired.
@@ -29,8 +31,8 @@ import account
 import bench_links
 import cases
 import chaos_evidence
-import chaos_faults
 import chaos_features
+import chaos_kinds
 import chaos_mailing
 import chaos_world
 import dns_responder
@@ -74,9 +76,9 @@ class CheckMail:
     def offer(self, node, size=1000, recipient=bench_links.RECIPIENT):
         """Returns the reply, or the reason why there was none."""
         identity = f"check-{self.next_number()}"
-        self.last_content = bench_links.incompressible(identity, size)
+        content = self.last_content = bench_links.incompressible(identity, size)
         try:
-            reply = bench_links.offer(node, self.last_content, recipient).reply
+            reply = bench_links.offer(node, content, recipient).reply
         except OSError as error:
             return repr(error)
         if reply.startswith("250"):
@@ -116,7 +118,8 @@ class Chaos:
 
     def run(self):
         rng = random.Random(self.options.seed)
-        kinds, left_out = chaos_faults.possible_kinds(self.cluster, self.options.only)
+        only = self.options.only or (chaos_kinds.SHORT_KINDS if self.options.short_faults else ())
+        kinds, left_out = chaos_kinds.possible_kinds(self.cluster, only)
         if left_out:
             self.timeline.say(f"left out, for this machine can't do it: {', '.join(left_out)}")
         self.timeline.say(f"{self.options.nodes} nodes are ready: {', '.join(self.targets())}")
@@ -130,7 +133,7 @@ class Chaos:
         number = 0
         while healthy and not self.stopping and (number < len(kinds) if self.options.each else time.monotonic() < end):
             number += 1
-            faults = chaos_faults.draw_faults(rng, self.cluster, [kinds[number - 1]] if self.options.each else kinds)
+            faults = chaos_kinds.draw_faults(rng, self.cluster, [kinds[number - 1]] if self.options.each else kinds)
             calm = rng.random() ** 2 * CALM_SECONDS_MAX
             name = f"fault {number}: " + ", ".join(fault.text() for fault in faults)
             healthy = self.counter.run(name, self.one_moment, faults)
@@ -182,8 +185,9 @@ class Chaos:
             begun = time.monotonic()
             said = "need not be named"
             if not fault.is_mild():
-                kind = statements.expect_named(healthy, fault.draw.victim, NAMED_SECONDS)["kind"]
-                said = f"{kind} after {time.monotonic() - begun:.0f} s"
+                with fault.noticeable(self.mail):
+                    kind = statements.expect_named(healthy, fault.draw.victim, NAMED_SECONDS)["kind"]
+                    said = f"{kind} after {time.monotonic() - begun:.0f} s"
             if statements.claims_tolerance(healthy, CLAIMED_SECONDS):
                 statements.expect_promise_kept(self.cluster.nodes, victim, relays)
                 victim.spawn()
@@ -306,7 +310,7 @@ def play(options, directory):
         links = stack.enter_context(chaos_world.make_links())
         routes = {}
         policy = ('postmaster_address: "postmaster@back.test" trusted_networks: "127.0.0.0/8" '
-                  'trusted_networks: "10.231.0.0/24"\n')
+                  'trusted_networks: "10.231.0.0/24" rebuild { interval_min: "0s" }\n')
         mailing, resolver = None, ""
         if options.mailing:
             sink_options = sink_module.SinkOptions(address=links.hub, keep_content=False)
@@ -322,13 +326,15 @@ def play(options, directory):
         routes["*"] = f"[{links.hub}]:{receiver_port}"
         node_options = harness.NodeOptions(
             routes=routes, in_doubt_wait="2s", drain_deadline="20s", retry_waits=("1s", "2s", "4s"), expiry="1h",
-            policy_extra=policy, node_extra=resolver)
-        if options.each:  # Tests turn this limit off, because a busy machine may exceed it.
+            policy_extra=policy, node_extra=resolver, environment={"HOLDFAST_SUPERVISED": "1"})
+        # Tests turn this limit off, because a busy machine may exceed it.
+        if (options.each and options.statements) or "slow storage" in options.only:
             node_options.overload = node_options.overload.replace('sync_latency_max: "0s"', "")
         if features:
             node_options = features.configure(node_options)
         with chaos_world.Cluster(options.nodes, node_options, links, directory) as cluster:
             cluster.receiver_port = receiver_port
+            cluster.ignores_syncs = options.ignore_syncs
             cluster.start()
             cluster.wait_spread()
             chaos = Chaos(options, cluster, sink, directory, mailing, features)
@@ -360,7 +366,7 @@ def parse():
     parser.add_argument("--nodes", type=int, choices=(3, 5), default=3)
     parser.add_argument("--rate", type=float, default=60.0, help="messages a second of holdfast-bench")
     parser.add_argument("--only", action="append", default=[], metavar="KIND",
-                        help="these faults alone: " + ", ".join(chaos_faults.KINDS))
+                        help="these faults alone: " + ", ".join(chaos_kinds.KINDS))
     parser.add_argument("--mailing", action="store_true",
                         help="also send a mailing, and compare its counters with the receiver's record")
     parser.add_argument("--features", action="store_true",
@@ -368,17 +374,22 @@ def parse():
     parser.add_argument("--statements", type=int, default=10, metavar="PERCENT",
                         help="of the faults, during which the cluster's statements are checked; default: 10")
     parser.add_argument("--each", action="store_true", help="each kind of fault once, instead of --minutes")
+    parser.add_argument("--short-faults", action="store_true",
+                        help="leave out rebuilds and the other faults that would fill most of a short run")
+    parser.add_argument("--ignore-syncs", action="store_true",
+                        help="syncs do nothing before a power loss, so the run must fail")
     parser.add_argument("--proxies", action="store_true", help="no network namespaces, even if there could be some")
     options = parser.parse_args()
     for kind in options.only:
-        if kind not in chaos_faults.KINDS:
+        if kind not in chaos_kinds.KINDS:
             parser.error(f"no fault {kind!r}: see --help")
     return options
 
 
 def replay_command(options):
     only = "".join(f" --only '{kind}'" for kind in options.only)
-    flags = "".join(f" --{name}" for name in ("mailing", "features", "proxies", "each") if getattr(options, name))
+    names = ("mailing", "features", "proxies", "each", "short_faults", "ignore_syncs")
+    flags = "".join(f" --{name.replace('_', '-')}" for name in names if getattr(options, name))
     return (f"ops/dev chaos --minutes {options.minutes:g} --seed {options.seed} --nodes {options.nodes} --rate "
             f"{options.rate:g} --statements {options.statements}{only}{flags}")
 

@@ -19,6 +19,7 @@ import time
 
 import bench_links
 import cases
+import chaos_disks
 
 REJOIN_SECONDS = 150
 CLI_SECONDS = 60
@@ -61,6 +62,10 @@ class Fault:
         """Whether the node may stay within its limits, so that there is nothing to report."""
         return False
 
+    def noticeable(self, mail):
+        """A context in which `overview` must name the fault, for those whose effect depends on the load."""
+        return contextlib.nullcontext()
+
     def begin(self):
         raise NotImplementedError
 
@@ -76,6 +81,16 @@ class Fault:
             return self.cluster.node(by).cli(*arguments, check=False, timeout=seconds)
         except subprocess.TimeoutExpired as error:
             raise cases.CaseFailed(f"holdfast {' '.join(arguments)} did not end within {seconds} s") from error
+
+    def must(self, *arguments, by=None):
+        """Repeats the command until it succeeds, and returns its output."""
+        runs = []
+
+        def succeeds():
+            runs.append(self.cli(by or self.draw.victim, *arguments))
+            return runs[-1].returncode == 0
+        cases.wait_until(succeeds, CHECK_SECONDS, lambda: f"{arguments}: {runs[-1].stdout}{runs[-1].stderr}", poll=1.0)
+        return runs[-1].stdout
 
 
 class Kill(Fault):
@@ -307,8 +322,27 @@ class Loss(LinkFault):
 
 
 class SlowLink(LinkFault):
-    def is_mild(self):
-        return True  # It depends on the load.
+    SATURATED_KILOBITS_MAX = 512  # A faster link may stay within the limits for delay and loss, even when full.
+    SENDERS = 4
+
+    @contextlib.contextmanager
+    def noticeable(self, mail):
+        done = threading.Event()
+
+        def saturate():
+            while not done.wait(0.1):
+                mail.offer(self.node, 200_000)
+        senders = [threading.Thread(target=saturate) for _ in range(self.SENDERS)]
+        self.cluster.links.slow(self.draw.victim, min(self.kilobits(), self.SATURATED_KILOBITS_MAX))
+        for sender in senders:
+            sender.start()
+        try:
+            yield
+        finally:
+            done.set()
+            self.begin()
+            for sender in senders:
+                sender.join()
 
     def kilobits(self):
         return 256 + int(self.draw.fraction * 4000)
@@ -378,16 +412,6 @@ class FlippedBits(Fault):
 
     def text(self):
         return f"flipped bits in a {'blob file' if self.in_blob() else 'write-ahead log'} of node {self.draw.victim}"
-
-    def must(self, *arguments):
-        """Repeats the command until it succeeds, and returns its output."""
-        runs = []
-
-        def succeeds():
-            runs.append(self.cli(self.draw.victim, *arguments))
-            return runs[-1].returncode == 0
-        cases.wait_until(succeeds, CHECK_SECONDS, lambda: f"{arguments}: {runs[-1].stdout}{runs[-1].stderr}", poll=1.0)
-        return runs[-1].stdout
 
     def find(self, samples, flip=False):
         """The samples that are in the store's files."""
@@ -465,19 +489,18 @@ class LargeClockJump(Clock):
         super().begin()
 
 
-class Wipe(Fault):
-    """The disk is lost with all its contents; a new node takes the place."""
+class LostMachine(Fault):
+    """The machine never returns; an operator gives its place to a new node."""
 
     alone = True
     seconds_min, seconds_max = 0.5, 3.0
 
     def text(self):
-        return f"wiped disk of node {self.draw.victim}, replaced by node {max(self.cluster.by_number) + 1}"
+        return f"lost machine of node {self.draw.victim}, replaced by node {max(self.cluster.by_number) + 1}"
 
     def begin(self):
         self.node.kill()
-        for path in self.node.data.iterdir():
-            shutil.rmtree(path) if path.is_dir() else path.unlink()
+        chaos_disks.wipe(self.node.data)
 
     def end(self):
         join(self, self.draw.other, self.draw.victim)
@@ -576,68 +599,3 @@ class Drain(Fault):
         def back():
             return self.cli(self.draw.victim, "node", "undrain").returncode == 0
         cases.wait_until(back, 30, lambda: f"node {self.draw.victim} takes mail again", poll=0.5)
-
-
-# Kind -> (class, weight, what it needs: "" or "lossy", "shim", "small", "world").
-KINDS = {
-    "kill -9": (Kill, 5, ""),
-    "SIGSTOP": (Pause, 3, ""),
-    "partition": (CutOff, 3, ""),
-    "cable": (CutOffFromAll, 2, "lossy"),
-    "one-way partition": (Deaf, 3, ""),
-    "bridge": (Bridge, 2, ""),
-    "packet loss": (Loss, 2, "lossy"),
-    "slow link": (SlowLink, 1, "lossy"),
-    "slow disk": (SlowDisk, 2, "shim"),
-    "full disk": (FullDisk, 2, "small"),
-    "clock jump": (Clock, 2, "shim"),
-    "wiped disk": (Wipe, 1, ""),
-    "join and remove": (JoinAndRemove, 1, ""),
-    "SIGTERM": (Restart, 2, ""),
-    "rolling restart": (RollingRestart, 1, ""),
-    "transfer": (Transfer, 2, ""),
-    "drain": (Drain, 2, ""),
-    "narrow links": (NarrowLinks, 1, "lossy"),
-    "no outbound": (NoOutbound, 1, "lossy"),
-    "large clock jump": (LargeClockJump, 1, "shim"),
-    "large packets to peers": (LargePacketsToPeers, 1, "lossy"),
-    "large packets to receiver": (LargePacketsToReceiver, 1, "lossy"),
-    "tarpit": (Tarpit, 1, "lossy"),
-    "flipped bits": (FlippedBits, 2, ""),
-}
-
-
-def possible_kinds(cluster, only=()):
-    """(kinds that this machine can do, why others can't be)."""
-    have = {"": True, "lossy": cluster.links.can_lose, "shim": cluster.shim is not None,
-            "small": cluster.in_namespaces}
-    kinds = [kind for kind, (_, _, need) in KINDS.items() if have[need] and (not only or kind in only)]
-    left_out = [kind for kind, (_, _, need) in KINDS.items() if not have[need]]
-    return kinds, left_out
-
-
-def draw_faults(rng, cluster, kinds):
-    """[Fault] for the next moment: one, or two that harm different nodes among five."""
-    numbers = cluster.numbers()
-    weights = [KINDS[kind][1] for kind in kinds]
-    draws = []
-    victims = rng.sample(range(len(numbers)), len(numbers))
-    for place in range(2):
-        kind = rng.choices(kinds, weights)[0]
-        part, chance = rng.random(), rng.random()
-        limits = KINDS[kind][0]
-        seconds = limits.seconds_min + part * (limits.seconds_max - limits.seconds_min)
-        draws.append(Draw(kind, numbers[victims[place]], numbers[victims[2]], seconds, chance))
-    two = rng.random() < 0.5 and len(numbers) >= 5
-    first, second = (KINDS[draw.kind][0] for draw in draws)
-    links = issubclass(first, LinkFault) + issubclass(second, LinkFault)
-    if not two or first.alone or second.alone or links == 2:
-        draws = draws[:1]
-    for place, draw in enumerate(draws):
-        # Not every disk can be filled.
-        if draw.kind == "full disk" and draw.victim not in cluster.small_disks:
-            taken = {draw.other, *(other.victim for other in draws)}
-            small = [number for number in numbers if number in cluster.small_disks and number not in taken]
-            draws[place] = dataclasses.replace(draw, victim=small[0]) if small else \
-                dataclasses.replace(draw, kind="SIGSTOP")
-    return [KINDS[draw.kind][0](cluster, draw) for draw in draws]

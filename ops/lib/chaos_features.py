@@ -29,6 +29,12 @@ def _run(*command: str | pathlib.Path) -> None:
     cases.expect(run.returncode == 0, f"{command}: {run.stderr}")
 
 
+def _read_load(record: pathlib.Path) -> tuple[list[account.Copy], list[account.Notice]]:
+    """Without the cluster's own reports, such as that of a rebuild."""
+    _, copies, notices = chaos_world.read_records([record])
+    return [copy for copy in copies if not copy.recipient.startswith("postmaster@")], notices
+
+
 def _expect_none(findings: list[str]) -> None:
     cases.expect(not findings, "\n".join(findings))
 
@@ -101,7 +107,7 @@ class Features:
     def check_pools(self, record: pathlib.Path) -> str:
         """`record`: that of the load's sink."""
         arrivals = self._proxy.arrivals
-        _, copies, _ = chaos_world.read_records([record])
+        copies, _ = _read_load(record)
         _expect_none(chaos_evidence.pool_findings(arrivals, {copy.id for copy in copies}))
         if self._mailing:
             others = self._mailing.source_addresses() - set(chaos_evidence.POOLS[MAILING_POOL])
@@ -115,7 +121,7 @@ class Features:
         return f"marked {len(self._proxy.arrivals)}, rejected {len(rejected)}"
 
     def check_webhook(self, record: pathlib.Path, acknowledged: list[account.Acknowledged], seconds: float) -> str:
-        _, copies, notices = chaos_world.read_records([record])
+        copies, notices = _read_load(record)
         results = {(copy.id, copy.recipient, "delivered") for copy in copies}
         results |= {(notice.id, notice.recipient, "bounced") for notice in notices if notice.action == "failed"}
         results |= {(one.id, one.recipient, "suppressed") for one in chaos_evidence.suppressed(acknowledged, notices)}

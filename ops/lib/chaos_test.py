@@ -3,11 +3,13 @@
 import collections
 import pathlib
 import random
+import subprocess
 import sys
 import tempfile
 
 import cases
-import chaos_faults
+import chaos_disks
+import chaos_kinds
 import chaos_mailing
 import chaos_world
 from cases import expect, expect_equal
@@ -35,15 +37,15 @@ class FakeCluster:
 
 def draws_of(seed, cluster, count=200):
     rng = random.Random(seed)
-    kinds, _ = chaos_faults.possible_kinds(cluster)
-    return [[fault.draw for fault in chaos_faults.draw_faults(rng, cluster, kinds)] for _ in range(count)]
+    kinds, _ = chaos_kinds.possible_kinds(cluster)
+    return [[fault.draw for fault in chaos_kinds.draw_faults(rng, cluster, kinds)] for _ in range(count)]
 
 
 def a_seed_draws_the_same_again():
     expect_equal(draws_of(7, FakeCluster()), draws_of(7, FakeCluster()), "draws of one seed")
     expect(draws_of(7, FakeCluster()) != draws_of(8, FakeCluster()), "two seeds drew the same")
     kinds = {draw.kind for moment in draws_of(7, FakeCluster(), 1000) for draw in moment}
-    expect_equal(kinds, set(chaos_faults.KINDS), "kinds drawn")
+    expect_equal(kinds, set(chaos_kinds.KINDS), "kinds drawn")
 
 
 def at_most_a_minority_is_harmed():
@@ -52,17 +54,18 @@ def at_most_a_minority_is_harmed():
             victims = {draw.victim for draw in moment}
             expect(len(moment) == len(victims) <= most, f"{count} nodes: {moment}")
             expect(all(draw.other not in victims for draw in moment), f"who helps is harmed: {moment}")
-            alone = [draw for draw in moment if chaos_faults.KINDS[draw.kind][0].alone]
+            alone = [draw for draw in moment if chaos_kinds.KINDS[draw.kind][0].alone]
             expect(not alone or len(moment) == 1, f"not alone: {moment}")
-            expect(all(draw.victim in FakeCluster.small_disks for draw in moment if draw.kind == "full disk"),
-                   f"a large disk is filled: {moment}")
+            expect(all(draw.victim in FakeCluster.small_disks for draw in moment
+                       if draw.kind in ("full disk", "backlog")), f"a large disk is filled: {moment}")
 
 
 def what_a_machine_cannot_do_is_left_out():
     cluster = FakeCluster()
     cluster.shim, cluster.in_namespaces = None, False
-    kinds, left_out = chaos_faults.possible_kinds(cluster)
-    expect_equal(left_out, ["slow disk", "full disk", "clock jump", "large clock jump"], "left out")
+    kinds, left_out = chaos_kinds.possible_kinds(cluster)
+    expect_equal(left_out, ["slow disk", "full disk", "clock jump", "large clock jump", "slow storage", "power loss",
+                            "backlog"], "left out")
     expect(not set(kinds) & set(left_out), "both possible and left out")
 
 
@@ -76,6 +79,31 @@ def a_jumped_stamp_is_set_right():
         faults.jump(-2.5)
         expect_equal((pathlib.Path(directory) / "faults").read_bytes()[:8],
                      (-2_500_000_000).to_bytes(8, sys.byteorder, signed=True), "what the shim reads")
+
+
+WRITER = """
+import os
+for name, sync in (("old", os.fdatasync), ("new", os.fsync), ("unsynced", int)):
+    with open(name, "ab", buffering=0) as file:
+        file.write(b"b")
+        sync(file.fileno())
+        file.write(b"c")
+os.rename("new", "renamed")
+"""
+
+
+def a_power_loss_keeps_only_synced_bytes():
+    for mode, kept in ((chaos_disks.SyncMode.RECORDED, "b"), (chaos_disks.SyncMode.IGNORED, "")):
+        with tempfile.TemporaryDirectory() as directory:
+            faults, data = chaos_world.Faults(pathlib.Path(directory, "faults")), pathlib.Path(directory, "data")
+            data.mkdir()
+            (data / "old").write_text("a")
+            cache = chaos_disks.WriteCache(data, faults, mode)
+            subprocess.run([sys.executable, "-c", WRITER], cwd=data, check=True,
+                           env={"LD_PRELOAD": chaos_world.find_shim(), "HOLDFAST_FAULTS": faults.path})
+            cache.discard()
+            expect_equal({path.name: path.read_text() for path in data.iterdir()},
+                         {"old": "a" + kept, "renamed": kept, "unsynced": ""}, mode.name)
 
 
 def a_wrong_mailing_is_reported():
@@ -98,6 +126,7 @@ def main():
     counter.run("at most a minority is harmed", at_most_a_minority_is_harmed)
     counter.run("what a machine can't do is left out", what_a_machine_cannot_do_is_left_out)
     counter.run("a jumped stamp is set right", a_jumped_stamp_is_set_right)
+    counter.run("a power loss keeps only synced bytes", a_power_loss_keeps_only_synced_bytes)
     counter.run("a wrong mailing is reported", a_wrong_mailing_is_reported)
     return counter.finish()
 

@@ -38,13 +38,13 @@ def find_shim():
 
 
 class Faults:
-    """The file that a preloaded fault_shim.so maps: a jump of the wall clock, slow syncs, and a read error."""
+    """The file that a preloaded fault_shim.so maps: a jump of the wall clock, slow or recorded syncs, a read error."""
 
     def __init__(self, path):
         self.path = path
-        path.write_bytes(bytes(32))
+        path.write_bytes(bytes(40))
         with open(path, "r+b") as file:
-            self._map = mmap.mmap(file.fileno(), 32)
+            self._map = mmap.mmap(file.fileno(), 40)
         self.jumps = [(0.0, 0.0)]  # (since when by our clock, seconds).
 
     def jump(self, seconds):
@@ -57,6 +57,10 @@ class Faults:
     def fail_reads(self, inode: int, offset: int = 0) -> None:
         """Inode 0 ends the fault."""
         struct.pack_into("Qq", self._map, 16, inode, offset)
+
+    def set_sync_mode(self, mode: int) -> None:
+        """A chaos_disks.SyncMode."""
+        struct.pack_into("q", self._map, 32, mode)
 
     def true_time(self, seen):
         """Seconds since 1970 of what the node's wall clock called `seen`."""
@@ -112,6 +116,7 @@ class Cluster(cluster_module.Cluster):
         self.by_number = {}
         self.small_disks = set()
         self.receiver_port = None  # Of the next hop, for the fault that blocks it.
+        self.ignores_syncs = False  # Before a power loss.
         self.former = []  # Nodes that have left, with their logs.
         self.shim = find_shim()
         self.in_namespaces = isinstance(links, netns.Links)

@@ -153,6 +153,11 @@ class Links:
         self._refused[number] = port
         self._write(number)
 
+    def reset_connections(self, number, port):
+        """Resets the node's open connections to that TCP port. Returns how many: 0 without CONFIG_INET_DIAG_DESTROY."""
+        run = _run(*self.host(number).enter, "ss", "--kill", "--tcp", "--numeric", "--no-header", f"dport = :{port}")
+        return len(run.stdout.splitlines())
+
     def drop_large(self, number, others):
         """Large packets between the node and `others` vanish in both directions, as in a tunnel without ICMP."""
         for other in others:
