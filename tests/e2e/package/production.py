@@ -1,5 +1,6 @@
 """Runs the commands of "Production cluster" in docs/guides/install.md for each role, on clean Debian systems with
 systemd and sshd, and checks the result with curl, smtplib and dkimpy. It adds only Pebble's --acme-directory.
+The job "Self-repair" then wipes, damages and rolls back each node of a smarthost under load.
 
 The systems have no apt source, so the package's dependencies are part of their image. It needs root.
 """
@@ -31,6 +32,7 @@ import netns
 from cases import expect, expect_equal, wait_until
 from installed_relay import PROGRAMS
 from production_site import NODES, NUMBERS, SHARED, Site
+from self_repair import SelfRepair
 from tools import must
 
 GUIDE = harness.ROOT / "docs/guides/install.md"
@@ -38,6 +40,7 @@ STEP = re.compile(r"On (?:the )?(\w+):\n\n```\n(.*?)```", re.S)
 COMMANDS_MAX = {"Smarthost": 12, "Bulk relay": 15, "Backup MX": 15}
 REPLACEMENT_COMMANDS_MAX = 4
 SECONDS = 120
+PASSWORD = r"^password, shown once: (\S+)"
 
 
 def commands_of(site: Site, *headings: str) -> list[tuple[str, str]]:
@@ -85,7 +88,7 @@ class Job:
         return mark
 
     def check_submission(self, name: str, address: str) -> None:
-        login = "shop:" + self.printed(r"^password, shown once: (\S+)")
+        login = "shop:" + self.printed(PASSWORD)
         for url in (f"smtp://{name}:587", f"smtps://{name}:465"):
             self.arrived(self.send(url, address, "shop@example.com", "you@example.org", "--user", login))
         with smtplib.SMTP(address, 587, "client.example", SECONDS) as client:
@@ -187,15 +190,23 @@ class Job:
         return f"{len(kills)} runs with SIGKILL"
 
 
-def run_job(counter: cases.Cases, site: Site, role: str, transcripts: pathlib.Path) -> bool:
-    site.destroy()
-    site.transcript = transcripts / f"{role.lower().replace(' ', '-')}.txt"
-    site.transcript.write_text("")
+def run_steps(counter: cases.Cases, site: Site, role: str) -> bool:
+    if role == "Self-repair":
+        job = Job(site, "Smarthost")
+        return (counter.run(f"{role}: three nodes are installed", job.three_nodes_are_installed)
+                and SelfRepair(site, job.printed(PASSWORD)).run(counter))
     job = Job(site, role)
     steps = ((job.three_nodes_are_installed, job.each_node_serves_both_names, job.doctor_has_no_warning,
               job.the_first_node_is_replaced, job.a_member_gets_another_port)
              if role in COMMANDS_MAX else (job.setup_is_killed_and_repeated,))
-    if all(counter.run(f"{role}: {step.__name__.replace('_', ' ')}", step) for step in steps):
+    return all(counter.run(f"{role}: {step.__name__.replace('_', ' ')}", step) for step in steps)
+
+
+def run_job(counter: cases.Cases, site: Site, role: str, transcripts: pathlib.Path) -> bool:
+    site.destroy()
+    site.transcript = transcripts / f"{role.lower().replace(' ', '-')}.txt"
+    site.transcript.write_text("")
+    if run_steps(counter, site, role):
         return True
     for name, machine in site.machines.items():
         site.note(f"The log of {name}:\n{machine.run('journalctl -u holdfastd -n 100').stdout}")
@@ -228,7 +239,7 @@ def main() -> int:
     counter = cases.Cases()
     with tempfile.TemporaryDirectory(prefix="holdfast-") as folder, contextlib.ExitStack() as stack:
         site = Site(stack, pathlib.Path(folder), options.system, options.package)
-        for role in (*COMMANDS_MAX, "One node"):
+        for role in (*COMMANDS_MAX, "One node", "Self-repair"):
             if options.only.lower() in role.lower() and not run_job(counter, site, role, options.out) and options.keep:
                 break
         print(f"The transcripts are in {options.out}", flush=True)
