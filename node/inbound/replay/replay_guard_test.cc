@@ -330,6 +330,21 @@ TEST_F(ReplayGuardTest, RowsThatAreBehindAreNoAnswer) {
   EXPECT_EQ(*told, id);
 }
 
+TEST_F(ReplayGuardTest, SlowStorageOnAllNodesExtendsTheTimeLimit) {
+  slow_[kOne] = true;
+  const absl::Duration timeout = OptionsOf(kTwo).questions.timeout;
+  for (const bool catches_up : {false, true}) {
+    applied_[kTwo] = kPoint - 1;
+    std::optional<bool> is_ok;
+    guards_[kTwo]->Ask(Hash('a'), [&is_ok](const auto& seen) { is_ok = seen.ok(); });
+    Pass(2 * timeout);
+    EXPECT_FALSE(is_ok.has_value());
+    if (catches_up) applied_[kTwo] = kPoint;
+    Pass(timeout + kTick);
+    EXPECT_EQ(is_ok, catches_up);
+  }
+}
+
 TEST_F(ReplayGuardTest, ARestartedNodeAsks) {
   EXPECT_FALSE(guards_[kOne]->MustAsk());
   guards_[kOne]->SetRestarted();

@@ -252,9 +252,15 @@ struct ReplayQuestions::Shared {
   // Ends those whose time is up. What was found is as true as it would have been later.
   std::vector<Answered> Expire(absl::Duration now) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex) {
     std::vector<Answered> late;
-    while (!open.empty() && open.begin()->second->until <= now) {
-      const std::shared_ptr<Question> question = open.begin()->second;
-      open.erase(open.begin());
+    for (auto it = open.begin(); it != open.end() && it->second->until <= now;) {
+      const std::shared_ptr<Question> question = (it++)->second;
+      // Every group has a quorum, and only slow storage delays the answer.
+      const bool waits_for_apply =
+          !question->groups.empty() && std::ranges::all_of(question->groups, [&](GroupId group) {
+            return question->points.contains(group);
+          });
+      if (waits_for_apply && now < question->until + 2 * options.timeout) continue;
+      open.erase(question->number);
       std::optional<SeenMessage> found = question->Found();
       Answered& one = late.emplace_back(Answered{std::move(question->done), std::move(found)});
       if (one.answer->has_value()) continue;

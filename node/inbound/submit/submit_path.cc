@@ -415,8 +415,9 @@ boost::asio::awaitable<absl::StatusOr<std::string>> GroupSubmission::Commit(
   const absl::StatusOr<std::optional<SeenMessage>> replayed = co_await FindReplayed(facts);
   if (!replayed.ok()) co_return LogWhy(replayed.status(), facts);
   if (*replayed) co_return (*replayed)->queue_id;
+  const absl::Duration checked = path_.parts_.clock.SinceBoot();
   // The rest of the time is for the proposal.
-  const absl::Status may = co_await TakeFromLimit(start + path_.parts_.commit_timeout * 0.7);
+  const absl::Status may = co_await TakeFromLimit(checked + path_.parts_.commit_timeout * 0.7);
   if (!may.ok()) co_return may;
   // The group was chosen when the mail began: its leader may be lost by now.
   LeaderTable& leaders = path_.parts_.leaders;
@@ -426,7 +427,7 @@ boost::asio::awaitable<absl::StatusOr<std::string>> GroupSubmission::Commit(
   decided_ = true;
   ReplayGuard* const replays = sha256_.empty() ? nullptr : path_.parts_.replays;
   if (replays != nullptr) replays->Proposing({group_, queue_id_}, sha256_);
-  absl::Status status = co_await ProposeEnqueue(facts, start);
+  absl::Status status = co_await ProposeEnqueue(facts, checked);
   if (path_.parts_.mutation == NodeMutation::kOfferUnknownAgain &&
       absl::IsDeadlineExceeded(status) && held_ != nullptr && chunks_ == 0) {
     group_ = path_.parts_.leaders.Next().value_or(group_);

@@ -404,8 +404,7 @@ TEST_F(SubmitReplayTest, WhatIsNewIsStoredAfterAskingAndWithoutAnAnswerItIsNot) 
   EXPECT_EQ(commands_.size(), 1u);
 }
 
-// A question and the proposal after it share the client's time.
-TEST_F(SubmitReplayTest, TheAnswerIsWantedInTimeHoweverLongAQuestionTook) {
+TEST_F(SubmitReplayTest, TheCommitTimeoutBeginsAfterTheDuplicateCheck) {
   const absl::Duration dot = clock_.SinceBoot();
   guard_.SetRestarted();
   reads_wait_ = true;
@@ -427,7 +426,7 @@ TEST_F(SubmitReplayTest, TheAnswerIsWantedInTimeHoweverLongAQuestionTook) {
   ASSERT_TRUE(id.has_value());
   ASSERT_TRUE(id->ok()) << id->status();
   ASSERT_EQ(commands_.size(), 1u);
-  EXPECT_EQ(until_, dot + kCommitTimeout);
+  EXPECT_EQ(until_, dot + kCommitTimeout / 4 + kCommitTimeout);
 }
 
 }  // namespace

@@ -64,7 +64,6 @@ std::unique_ptr<ReplayGuard> MakeReplays(const NodeSettings& settings, const Nod
   ReplayGuardOptions options;
   options.questions.self = settings.node_id;
   options.questions.queue_groups = relay.queue_groups;
-  // The other half is for the proposal that follows.
   options.questions.timeout = settings.timing.commit_timeout / 2;
   options.forwards = relay.mutation != NodeMutation::kNoForwarding;
   auto guard = std::make_unique<ReplayGuard>(ReplayGuard::Parts{env, std::move(find)}, options);

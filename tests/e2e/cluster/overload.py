@@ -177,6 +177,16 @@ def a_hopeless_node_sends_clients_elsewhere(world):
     return f"{refused}; {result.line()}"
 
 
+def elections_finish_on_slow_storage(world):
+    """A vote takes three syncs, which is longer than the election timeout."""
+    faults = world.cluster.faults
+    with SlowSyncs(faults[1], 0.7), SlowSyncs(faults[2], 0.7):
+        world.node(3).kill()
+        cases.wait_until(lambda: set(world.cluster.led()) <= {1, 2}, HOME_SECONDS,
+                         lambda: f"new leaders: {world.cluster.led()}", poll=0.3)
+    world.heal()
+
+
 def a_clock_is_off(world):
     """Its node leads and accepts nothing, and says so; the others go on; once it is right all is as before."""
     number = 3
@@ -248,6 +258,7 @@ def main():
         counter.run_long("a disk is slow", a_disk_is_slow, world)
         counter.run("a hopeless node sends clients elsewhere", a_hopeless_node_sends_clients_elsewhere, world)
         counter.run("a clock is off", a_clock_is_off, world)
+        counter.run("elections finish on slow storage", elections_finish_on_slow_storage, world)
         counter.run("too few have room", too_few_have_room, world)
     return counter.finish()
 
