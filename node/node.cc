@@ -273,7 +273,7 @@ absl::Status Node::Impl::MakeRelay() {
   RelayOptions options;
   options.queue_groups = kQueueGroupsDefault;
   options.restarted = restarted_;
-  options.seed_policy_text = seed_policy_text_;
+  if (node_.room.record().rebuild_count == 0) options.seed_policy_text = seed_policy_text_;
   options.first_level = first_level_;
   options.dot_notes = DotNotes::Open(settings_.data_dir + "/dots.notes",
                                      {2 * settings_.attempts.connections_max, ReadKernelBootId()});
@@ -431,7 +431,7 @@ void Node::Impl::AddDuties() {
                              settings_.timing.election_min);
     const absl::Duration timeout = settings_.timing.commit_timeout;
     const std::string late = commits.Add(CommitTotals(state_.metrics, timeout), timeout);
-    if (slow.empty() && !node_.room.alone()) slow = late;
+    if (!node_.room.alone()) state_.health.Report({Problem::kReplicationStalled, "", late});
     state_.health.Report({Problem::kSlowLink, "", slow});
     state_.health.Report({Problem::kDuplicateNode, "", node_.room.DuplicateWarning()});
   };

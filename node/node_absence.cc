@@ -21,6 +21,7 @@ constexpr absl::Duration kDamagedStoreRetry = absl::Minutes(10);
 // If the cluster may need this node for its quorum.
 constexpr absl::Duration kNeededStoreRetry = absl::Seconds(30);
 constexpr absl::Duration kUnsupervisedWait = absl::Seconds(15);  // Over kSilenceBeforeRebuild.
+constexpr absl::Duration kVerificationWait = absl::Hours(1);
 // Whatever else fills the disk may soon be gone.
 constexpr absl::Duration kFullDiskRebuildDelay = absl::Seconds(30);
 constexpr std::chrono::milliseconds kRebuildPoll(250);
@@ -42,7 +43,7 @@ bool OthersLead(const PeerRoom& room, const Clock& clock) {
 Problem WithProgress(Problem::Kind kind, const std::string& cause,
                      const StoreRebuild::Progress& progress) {
   if (!progress.obstacle.empty())
-    return {kind, "", format("{}. Not rebuilt: {}", cause, progress.obstacle), progress.remedy};
+    return {kind, "", format("{}. Not rebuilt yet: {}", cause, progress.obstacle), progress.remedy};
   if (progress.state < StoreRebuild::Progress::kBegun) return {kind, "", cause};
   return {Problem::kRebuilding, "", "rebuilding its store"};
 }
@@ -102,6 +103,8 @@ absl::Status Node::Impl::WaitForRepair(const absl::Status& cause, bool may_retry
     absl::Duration limit = is_refused ? absl::ZeroDuration() : kUnsupervisedWait;
     if (waits)
       limit = is_refused && OthersLead(node_.room, clock_) ? kDamagedStoreRetry : kNeededStoreRetry;
+    if (progress.state == Progress::kVerifying && OthersLead(node_.room, clock_))
+      limit = kVerificationWait;
     if (clock_.SinceBoot() - began < limit) continue;
     is_out_of_service_ = false;
     return absl::OkStatus();

@@ -102,7 +102,10 @@ Voters VotersOf(const admin::ClusterStatusResponse& cluster, uint64_t without = 
     if (!node.store_only()) voters.serving |= bit;
     if (is_silent && (indirect & bit) == 0) continue;
     if (!node.stalled() && node.rebuild_steps_left() == 0) voters.voting |= bit;
-    if (node.store_damaged()) voters.damaged |= bit;
+    // A node whose commits time out could not keep up with a quorum that depends on it.
+    const bool is_late =
+        std::ranges::count(node.problems(), "replication_stalled", &admin::NodeProblem::kind) > 0;
+    if (node.store_damaged() || is_late) voters.damaged |= bit;
     if (!HasFullDisk(node)) voters.with_room |= bit;
     if (is_silent ? node.not_ready_reason().empty() : node.state() == admin::UP)
       voters.accepting |= bit;

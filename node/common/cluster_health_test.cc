@@ -31,6 +31,7 @@ TEST(ClusterHealth, FaultToleranceCountsService) {
       {[](Node& one) { one.set_stalled(true); }, {1, 0, -1}},
       {[](Node& one) { one.set_disk_reserve_bytes(1); }, {1, 0, -1}},
       {[](Node& one) { one.set_store_damaged(true); }, {1, 0, 0}},
+      {[](Node& one) { one.add_problems()->set_kind("replication_stalled"); }, {1, 0, 0}},
       {[](Node& one) { one.set_state(admin::DRAINING); }, {2, 2, 1, 0, -1}},
       {[](Node& one) { one.set_state(admin::NOT_READY); }, {2, 2, 1, 0, -1}},
       {[](Node& one) { one.set_cannot_lead("no path"); }, {2, 2, 1, 0, -1}},

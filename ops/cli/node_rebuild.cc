@@ -18,6 +18,7 @@ void AddRebuild(CLI::App& node, Session& session) {
   rebuild->add_flag_callback(
       "--discard", [request] { request->set_discard(true); },
       "delete the old store first if the disk has no room for both");
+  request->set_reason("an operator asked for a rebuild");
   rebuild->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   rebuild->footer(
       "A node whose store is lost or damaged does this by itself (docs/runbooks/lost-node.md).\n"

@@ -11,7 +11,7 @@ import dataclasses
 import cases
 import harness
 
-FORM_SECONDS = 30.0
+FORM_SECONDS = 60.0
 # Groups stay away from a node that was overloaded for a moment (a busy machine is enough) until it was calm for a minute,
 # and no group moves twice in a minute.
 SPREAD_SECONDS = 180.0

@@ -42,7 +42,10 @@ absl::Status NodeStatus::GetCluster(admin::ClusterStatusResponse* response) cons
   absl::Status status = parts_.cluster.Status(response);
   for (admin::ClusterNode& node : *response->mutable_nodes()) {
     if (node.node_id() != response->node_id()) continue;
-    for (const Problem& one : OwnProblems()) *node.add_problems() = ProblemMessage(one);
+    for (const Problem& one : OwnProblems()) {
+      // The cluster's status has that one already.
+      if (one.kind != Problem::kReplicationStalled) *node.add_problems() = ProblemMessage(one);
+    }
   }
   return status;
 }

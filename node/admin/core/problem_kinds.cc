@@ -32,8 +32,8 @@ constexpr ProblemTraits kProblemKinds[] = {
      ProblemTarget::NODE, "", "The node ignores a jump of its system clock", ""},
     {Problem::kSlowLink, "slow_link", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "",
-     "The link to another node loses 2 % of its packets or more, its round trip is too long for "
-     "the election timeout, or commits keep nearing their timeout",
+     "The link to another node loses 2 % of its packets or more, or its round trip is too long for "
+     "the election timeout",
      ""},
     {Problem::kUnknownAddresses, "unknown_addresses", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "",
@@ -88,7 +88,9 @@ constexpr ProblemTraits kProblemKinds[] = {
      ProblemTarget::NODE, "", "The node has less free space than twice its reserve",
      "Free disk space on that node."},
     {Problem::kReplicationStalled, "replication_stalled", ProblemTraits::kNodes, admin::ATTENTION,
-     ProblemTarget::NODE, "", "The node is running, but its replication makes no progress",
+     ProblemTarget::NODE, "",
+     "The node is running, but its replication makes no progress, or too little to commit its mail "
+     "in time",
      "Unless it is loading a snapshot, check its disk, and that large packets pass between the "
      "nodes (docs/runbooks/stalled-replication.md)."},
     {Problem::kLinkBroken, "link_broken", ProblemTraits::kNodes, admin::ATTENTION,

@@ -98,6 +98,7 @@ std::optional<Problem> CauseOfSilence(const admin::ClusterNode& node) {
   for (const admin::NodeProblem& one : node.problems()) {
     Problem problem = ProblemOfNode(node.node_id(), one);
     if (problem.kind == Problem::kRebuilding) return problem;
+    if (problem.kind == Problem::kReplicationStalled) continue;
     if (problem.kind == Problem::kStoreUnusable && problem.remedy.verb.empty()) {
       const std::string host = node.hostname().empty() ? "HOST" : node.hostname();
       problem.remedy = {"cluster replace", {}, {{"node", problem.target}, {"new-node", host}}};
@@ -128,6 +129,10 @@ std::vector<Problem> MemberProblems(const admin::ClusterStatusResponse& cluster)
                           format("node {} has a damaged store", id),
                           {"cluster scrub", {}, {{"watch"}}}});
     }
+    if (node.rebuild_steps_left() > 0 && node.state() != admin::SILENT &&
+        node.node_id() != cluster.node_id())
+      problems.push_back(
+          {Problem::kRebuilding, id, format("node {} is being rebuilt", id), status});
     if (node.state() != admin::SILENT || node.awaited()) continue;
     const std::optional<Problem> cause = CauseOfSilence(node);
     problems.push_back(

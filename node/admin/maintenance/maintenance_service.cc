@@ -243,7 +243,13 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     if (!parts_.settings.user.empty()) HOLDFAST_RETURN_IF_ERROR(CheckSupervised());
     HOLDFAST_RETURN_IF_ERROR(CheckInstalledProgram("", parts_.config_file, parts_.level.agreed()));
     const uint64_t needed = parts_.health.store_bytes() + RebuildMargin(parts_.settings);
-    if (parts_.health.disk().free_bytes() < needed && !request.discard())
+    const uint64_t free = parts_.health.disk().free_bytes();
+    // A node that is stuck with ended mail needs less than its store holds.
+    if (!request.actor().empty() && free + DiscardableBytes(parts_.settings.data_dir) < needed)
+      return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                        "the disk has no room for a copy of the queue, which needs {} MiB",
+                        needed >> 20);
+    if (free < needed && !request.discard())
       return absl::FailedPreconditionError(
           "the disk has no room for both stores; free space, or add --discard");
     HOLDFAST_RETURN_IF_ERROR(CheckOthers(/*keeps_store=*/false));
@@ -263,11 +269,10 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
 
   absl::Status Rebuild(const AdminCall& call, const admin::NodeRebuildRequest& asked,
                        admin::NodeRebuildResponse*) {
+    if (asked.reason().empty()) return absl::InvalidArgumentError("a rebuild needs a reason");
     peer_call::Rebuild request;
     request.set_actor(call.Audited());
-    request.set_reason(asked.reason().empty()
-                           ? "an operator asked for a rebuild"
-                           : std::string(CutUtf8(asked.reason(), kBeatTextBytesMax)));
+    request.set_reason(std::string(CutUtf8(asked.reason(), kBeatTextBytesMax)));
     request.set_again(asked.again());
     request.set_discard(asked.discard());
     return LeaveForRebuild(call, request);

@@ -169,6 +169,8 @@ MemberProblemList ListProblems(const admin::ClusterNode& node, absl::Duration si
   }
   for (Problem& one : ReportedProblems(node)) {
     if (one.kind == Problem::kRebuilding || one.kind == Problem::kDiskFull) continue;  // The cause.
+    // Stored certificates arrive with the control group.
+    if (one.kind == Problem::kNodeCertificate && node.rebuild_steps_left() > 0) continue;
     // Of its last heartbeat, only what may explain the silence still matters.
     if (is_silent && one.kind != Problem::kCrashes && one.kind != Problem::kStoreDamage) continue;
     const bool refuses = one.kind == Problem::kNoSecretsKey || one.kind == Problem::kSessionsFull;

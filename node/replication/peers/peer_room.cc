@@ -400,8 +400,8 @@ absl::StatusOr<FirstNodes> PeerRoom::Form(const std::function<bool()>& give_up) 
   if (settings_.cluster->peers.empty()) {
     return MakeStatus(absl::StatusCode::kFailedPrecondition,
                       "{}: the directory is empty, and the node file's `cluster` names no peers. "
-                      "For a new cluster, list all other initial nodes; for a single node, remove "
-                      "`cluster`",
+                      "If this node was a member of a cluster, leave the file as it is. For a new "
+                      "cluster, list all other initial nodes; for a single node, remove `cluster`",
                       settings_.data_dir);
   }
   absl::Duration next_notice = clock_.SinceBoot();
@@ -447,7 +447,7 @@ absl::Status PeerRoom::JoiningRound() {
       const bool says_no =
           code == absl::StatusCode::kFailedPrecondition || code == absl::StatusCode::kNotFound ||
           code == absl::StatusCode::kUnimplemented || code == absl::StatusCode::kDeadlineExceeded;
-      if (says_no) why = Annotate(answer.status(), format("node {}", peer.value()));
+      if (says_no) why = Annotate(answer.status(), format("refused by node {}", peer.value()));
       continue;
     }
     std::vector<PeerChange> changes;

@@ -34,6 +34,12 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
   facts.address_of = [this](NodeId node) { return parts_.room.AddressOf(node); };
   facts.own = parts_.cluster.MakeBeat();
   facts.own.set_admin_port(parts_.admin_port);
+  if (const std::optional<Problem> late = parts_.health.Find(Problem::kReplicationStalled)) {
+    admin::NodeProblem problem;  // It lowers the fault tolerance.
+    problem.set_kind("replication_stalled");
+    problem.set_text(late->text);
+    facts.own.add_problems(problem.SerializeAsString());
+  }
   facts.heard = parts_.room.beats().All();
   facts.absences = parts_.room.gate().Absences();
   facts.groups = parts_.groups.Statuses();

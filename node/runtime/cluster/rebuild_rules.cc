@@ -20,9 +20,9 @@ absl::Status CheckRebuildSource(NodeId member, const RebuildFacts& facts) {
       2 * std::ranges::count_if(facts.voters, is_intact) > std::ssize(facts.voters);
   const auto found = facts.running.find(member);
   if (found == facts.running.end())
-    return refuse(has_quorum
-                      ? "is down; start or replace it"
-                      : "is down; if its store is lost too, see docs/runbooks/lost-majority.md");
+    return refuse(has_quorum ? "is down; start or replace it"
+                             : "is down or out of service; if its store is lost too, see "
+                               "docs/runbooks/lost-majority.md");
   // It stops if a snapshot reads the damaged rows.
   if (found->second.store_damaged() && !has_quorum) return refuse("has a damaged store");
   if (found->second.below_floor()) return refuse("has a full disk");

@@ -96,8 +96,8 @@ std::optional<StoreRebuild::Progress> StoreRebuild::DiscardObstacle(uint64_t lac
     return Progress{Progress::kRefused,
                     "the disk has no room for both stores",
                     {"node rebuild", {}, {{"discard"}}}};
-  if (!request_.actor().empty() || HasVerifiedCopy()) return std::nullopt;
-  return Progress{Progress::kDelayed,
+  if (HasVerifiedCopy()) return std::nullopt;
+  return Progress{Progress::kVerifying,
                   "no other node has verified its store yet",
                   {"cluster scrub", {}, {{"watch"}}}};
 }

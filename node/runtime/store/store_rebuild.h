@@ -22,18 +22,18 @@ class StoreRebuild {
  public:
   struct Progress {
     enum State {
-      kDelayed,   // The obstacle may end by itself.
-      kRefused,   // It needs an operator.
-      kBegun,     // The old store can never be used again.
-      kReplaced,  // The process must restart.
+      kDelayed,    // The obstacle may end by itself.
+      kVerifying,  // The members scrub their stores.
+      kRefused,    // It needs an operator.
+      kBegun,      // The old store can never be used again.
+      kReplaced,   // The process must restart.
     };
     State state = kDelayed;
     std::string obstacle = {};
     Remedy remedy = {};
   };
 
-  // `request.discard` without an actor: the store is intact, but fills its disk. It is deleted only
-  // after a member has verified its own.
+  // With `request.discard` the old store is deleted only after a member has verified its own.
   StoreRebuild(const NodeSettings& settings, PeerRoom& room, const peer_call::Rebuild& request);
 
   // Takes over the options of `holdfast node rebuild`.

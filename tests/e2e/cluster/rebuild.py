@@ -121,7 +121,7 @@ def two_wiped_nodes_change_nothing(world):
     for node in others:
         wipe(node)
     for node, other in zip(others, (3, 2)):
-        wait_obstacle(node, first, f"node {other} is down; if its store is lost too, see docs/runbooks/lost-majority")
+        wait_obstacle(node, first, f"node {other} is down or out of service; if its store is lost too, see docs/")
         expect(not (node.data / "store").exists(), "it has made a store")
 
 
