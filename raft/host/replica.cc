@@ -156,7 +156,9 @@ bool Replica::Tick(absl::Duration now, int heartbeat_phase) {
   core_.SetHeartbeatPhase(heartbeat_phase);
   // Votes count only once they are on disk. If that time were part of the election timeout, no
   // election would ever finish on slow storage.
-  if (leader != kNoNode || durable_term_ >= core_.term()) core_.Tick();
+  const bool writes_vote = leader == kNoNode && durable_term_ < core_.term() &&
+                           core_.Status().hard_state.vote != kNoNode;
+  if (!writes_vote) core_.Tick();
   if (early_ && early_->Tick() >= options_.election_ticks) early_.reset();
   CampaignEarly();
   // Refused while the next try to hand over lasts, or a configuration waits to be applied: to find

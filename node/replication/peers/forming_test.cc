@@ -41,7 +41,7 @@ TEST(FormingTest, ADirectoryThatWasLostDoesNotComeBackAsIfItHadNeverBeenThere) {
   Forming wiped = Node(3, 'd');
   const absl::Status refused = wiped.OnSaid(NodeId{1}, first.Say());
   EXPECT_EQ(refused.code(), absl::StatusCode::kFailedPrecondition);
-  EXPECT_NE(Message(refused).find("replace node 3"), std::string_view::npos);
+  EXPECT_NE(Message(refused).find("than this empty one"), std::string_view::npos);
 }
 
 TEST(FormingTest, OtherListsAreRefused) {
