@@ -137,11 +137,15 @@ class GrpcSnapshotTest : public testing::Test {
     if (!body.empty()) proposal.bodies = {std::make_shared<const std::string>(std::move(body))};
     std::atomic<bool> answered{false};
     ProposeResult result;
-    Leader().host().Propose(kGroup, std::move(proposal), [&](const ProposeResult& r) {
-      result = r;
-      answered = true;
-    });
-    ASSERT_TRUE(Await([&] { return answered.load(); }));
+    // On a busy machine the store refuses bodies until its flushes have caught up.
+    ASSERT_TRUE(Await([&] {
+      Leader().host().Propose(kGroup, proposal, [&](const ProposeResult& r) {
+        result = r;
+        answered = true;
+      });
+      return Await([&] { return answered.exchange(false); }) &&
+             !absl::IsResourceExhausted(result.status);
+    }));
     ASSERT_TRUE(result.status.ok()) << result.status;
     results_.push_back(result);
   }
