@@ -42,6 +42,11 @@ void ClusterDuties::Tick() {
   FollowPolicy(groups);
   const absl::Duration now = parts_.clock.SinceBoot();
   if (now < next_balance_) {
+    // A node that starts during a clock jump may lead, and expire mail, before the next round.
+    const auto has_jump = [](const auto& one) { return one.second.beat.clock_jump_us() != 0; };
+    if (parts_.guard != nullptr && !parts_.guard->confirmed() &&
+        std::ranges::any_of(parts_.peers.beats().All(), has_jump))
+      LookAround(groups, now);
     if (!parts_.health.store_only()) return;
     // Mail waits for as long as this node leads its group.
     for (const raft::GroupStatus& group : groups) {
