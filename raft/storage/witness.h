@@ -5,7 +5,7 @@
 // torn tail never is, and the store must not be used to vote or acknowledge.
 //
 // What the witness cannot see is loss newer than itself (at most StoreOptions::witness_interval of
-// acknowledged writes): those are known to the other replicas.
+// acknowledged writes, or 15 s on a slow disk): those are known to the other replicas.
 // Threads: functions; one caller at a time.
 #pragma once
 

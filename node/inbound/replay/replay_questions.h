@@ -8,7 +8,8 @@
 // A group whose leader doesn't answer (an election, a node that is gone) is asked again, wherever
 // its leader is by then, until half of commit_timeout has passed (its options). A leader that is
 // late with its own rows says how far they must be (a point); then the rows of this node's replica
-// are the answer, as soon as they are as far.
+// are the answer, as soon as they are as far. A query that waits only for that gets three times
+// its timeout.
 //
 // A group whose leader is lost need not have a new one: what was accepted is on the disks of a
 // majority. If all its voters that are there have lost the leader, and none of them has such a

@@ -18,7 +18,8 @@
 //
 // Threads:  Begin() from any io thread; a submission stays on its session's thread.
 // Lifetime: everything passed outlives it; submissions end before GroupHost::Stop() returns.
-// Limits:   Commit() answers within commit_timeout of the last progress in the window, and within
+// Limits:   The duplicate check comes first, and takes at most 1.5 times commit_timeout. After it,
+//           Commit() answers within commit_timeout of the last progress in the window, and within
 //           five minutes in any case. Chunks in the window are held besides memory_bytes_max.
 //           memory_bytes_max over all submissions together, and room on the disk: what SIZE= says,
 //           or kUndeclaredBytes, before the content comes, and more while it does
