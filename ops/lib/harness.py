@@ -271,11 +271,23 @@ class Node:
         """The policy that the node began with, but for `changes` (fields of NodeOptions)."""
         self.cli("policy", "apply", "-", input_text=policy_text(dataclasses.replace(self.options, **changes)))
 
+    def _await_log_thread(self):
+        """Where the log is not on the data disk, a thread writes it, and may be behind what a client has seen."""
+        with contextlib.suppress(OSError):
+            if self.process is None or self.log.stat().st_dev == self.data.stat().st_dev:
+                return
+            for stat in pathlib.Path(f"/proc/{self.process.pid}/task").glob("*/stat"):
+                with contextlib.suppress(OSError, cases.CaseFailed):
+                    cases.wait_until(lambda stat=stat: stat.read_text().split()[1:3] not in (
+                        ["(hf-log)", "R"], ["(hf-log)", "D"]), 5, "the log is written", poll=0.005)
+
     def log_text(self):
+        self._await_log_thread()
         return self.log.read_text(errors="replace") if self.log.exists() else ""
 
     def said(self):
         """All that the process of the last spawn() has logged, for peers may add lines to what it says."""
+        self._await_log_thread()
         return self.log.read_bytes()[self.said_from:].decode(errors="replace")
 
     def log_tail(self, lines=30):

@@ -251,8 +251,8 @@ def a_tunnel_lost_after_the_dot_is_in_doubt_and_an_empty_pool_waits(world):
            "the node logs that before the outcome is committed")
     world.wait(lambda: "holdfast_pools_without_address 1" in str(world.node.http("/metrics")[1]), "the gauge")
     waiting = world.send(1, stream="receipts")
-    queue_id = re.findall(rf"event=accepted .*?queue_id=(\w+).*{waiting[0]}", "".join(
-        node.log_text() for node in world.cluster.running()))[0]
+    accepted = re.compile(rf"event=accepted .*?queue_id=(\w+).*{waiting[0]}")
+    queue_id = cases.wait_until(lambda: accepted.findall(world.node.log_text()), PATIENCE, "its log line")[0]
     world.wait(lambda: "no node holds an address of pool solo" in " ".join(
         world.node.cli("queue", "why", queue_id).stdout.split()), "queue why")
     expect(not re.search(rf"event=attempt .*{queue_id}", world.node.log_text()), "it waits without attempts")
