@@ -37,6 +37,7 @@ nav:
       - Nodemailer: guides/nodemailer.md
       - sendmail: guides/sendmail.md
       - Relaying through a provider: guides/providers.md
+      - Rules and a fallback relay: guides/rules.md
       - guides/providers/amazon-ses.md
       - guides/providers/google-workspace.md
       - guides/providers/mailgun.md

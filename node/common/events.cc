@@ -85,6 +85,8 @@ std::vector<LogField> MailEventFields(const MailEvent& event) {
   AddText(fields, "listener", event.listener);
   AddText(fields, "local", event.local);
   AddText(fields, "dkim", event.dkim);
+  AddText(fields, "rules", event.rules);
+  AddText(fields, "original_from", event.original_from);
   return fields;
 }
 

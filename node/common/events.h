@@ -72,6 +72,9 @@ struct MailEvent {
   // For an attempt: the source address, and the DNS name of the signing key.
   std::string local;
   std::string dkim;
+  // For an accepted message: the policy's rules that applied, and the sender before a rewrite.
+  std::string rules;
+  std::string original_from;
 };
 
 std::string_view MailEventName(MailEventKind kind);

@@ -77,6 +77,7 @@ struct Problem {
     kRouteFault,
     kAddressPaused,
     kHostAvoided,
+    kFallbackInUse,
     kPausesFull,
     kLoginRefused,
     kSecretExpires,

@@ -53,60 +53,41 @@ AccessKey SenderAccessKey(std::string_view text) {
   return text == "<>" ? AccessKey(text) : RecipientAccessKey(text);
 }
 
-AccessList ReadAccessList(const ConfigScope& scope, std::string_view field,
-                          AccessKey (*key_of)(std::string_view), std::string_view examples) {
-  AccessList list;
-  bool has_entry = false;
-  for (int i = 0; i < scope.CountOf(field); ++i) {
-    const std::string text = scope.Text(field, i);
-    const bool is_entry = !text.starts_with('!');
-    has_entry |= is_entry;
-    const AccessKey key = key_of(std::string_view(text).substr(is_entry ? 0 : 1));
-    if (!key) {
-      scope.ProblemAt(field, i, format("`{}` is not a valid entry; expected {}", text, examples));
-    } else if (list.names.emplace(*key, is_entry).first->second != is_entry) {
-      scope.ProblemAt(field, i, format("`{}` is both an entry and an exception; keep one", *key));
-    }
-  }
-  if (!has_entry && !list.empty()) {
-    scope.ProblemAt(field, 0,
-                    "a list of only exceptions matches nothing; to exempt them, put a check with "
-                    "`action: ALLOW` before this one");
-  }
-  return list;
+AccessKey UserAccessKey(std::string_view text) {
+  const std::string name = smtp::ToLowerAscii(text);
+  const bool is_valid =
+      name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.+@") == std::string::npos;
+  return is_valid && !name.empty() ? AccessKey(name) : std::nullopt;
 }
 
-void ReadAccessLists(const ConfigScope& scope, AccessCheck* check) {
-  constexpr std::string_view kAddresses =
-      R"("anna@example.com", "example.com", ".example.com" or "anna@")";
-  check->senders = ReadAccessList(scope, "senders", SenderAccessKey, kAddresses);
-  check->recipients = ReadAccessList(scope, "recipients", RecipientAccessKey, kAddresses);
-  check->helo_names =
-      ReadAccessList(scope, "helo_names", HeloAccessKey, R"("mx.example.com" or ".example.com")");
-  const AccessList clients =
-      ReadAccessList(scope, "clients", ClientAccessKey,
-                     R"("192.0.2.7", "192.0.2.0/24", "mx.example.com" or ".example.com")");
-  for (const auto& [key, is_entry] : clients.names) {
-    if (const std::optional<smtp::IpNetwork> network = smtp::IpNetwork::Parse(key)) {
-      check->clients.networks.emplace_back(*network, is_entry);
-    } else {
-      check->clients.names.emplace(key, is_entry);
-    }
-  }
-  std::sort(check->clients.networks.begin(), check->clients.networks.end(),
-            [](const auto& left, const auto& right) {
-              return left.first.prefix_bits() > right.first.prefix_bits();
-            });
+struct AccessListSyntax {
+  std::string_view field;
+  AccessKey (*key_of)(std::string_view);
+  std::string_view examples = R"("anna@example.com", "example.com", ".example.com" or "anna@")";
+};
+constexpr AccessListSyntax kAccessLists[] = {
+    {"senders", SenderAccessKey},
+    {"recipients", RecipientAccessKey},
+    {"helo_names", HeloAccessKey, R"("mx.example.com" or ".example.com")"},
+    {"users", UserAccessKey, "the name of a user"},
+    {"clients", ClientAccessKey,
+     R"("192.0.2.7", "192.0.2.0/24", "mx.example.com" or ".example.com")"}};
+
+void SeparateNetworks(AccessList* list) {
+  std::erase_if(list->names, [list](const auto& one) {
+    const std::optional<smtp::IpNetwork> network = smtp::IpNetwork::Parse(one.first);
+    if (network) list->networks.emplace_back(*network, one.second);
+    return network.has_value();
+  });
+  std::ranges::sort(list->networks, std::greater(),
+                    [](const auto& one) { return one.first.prefix_bits(); });
 }
 
 void ReadAccessAction(const ConfigScope& scope, AccessCheck* check) {
   check->action = static_cast<AccessAction>(scope.Enumerator("action").value_or(config::REJECT));
   scope.ReadFlag("record_only", &check->record_only);
   scope.ReadFlag("skip_blocklists", &check->skip_blocklists);
-  scope.ReadText("text", &check->text);
-  if (!smtp::IsAscii(check->text) || check->text.size() > kAccessTextBytesMax) {
-    scope.Problem("text", format("a reply has at most {} ASCII characters", kAccessTextBytesMax));
-  }
+  check->text = ReadReplyText(scope);
   if (check->action != AccessAction::kAllow) {
     if (check->skip_blocklists) scope.Problem("skip_blocklists", "this needs `action: ALLOW`");
   } else if (!check->requirements.empty() || !check->text.empty()) {
@@ -116,14 +97,12 @@ void ReadAccessAction(const ConfigScope& scope, AccessCheck* check) {
 
 AccessCheck ReadAccessCheck(const ConfigScope& scope) {
   AccessCheck check;
-  check.name = scope.RequiredText("name");
-  if (!check.name.empty() && !IsPlainName(check.name)) {
-    scope.Problem(
-        "name", format("`{}` is not a valid name; expected 1 to 64 characters of a-z A-Z 0-9 - _ .",
-                       check.name));
-  }
+  check.name = ReadPlainName(scope);
   scope.ReadText("group", &check.group);
-  ReadAccessLists(scope, &check);
+  check.senders = ReadAccessList(scope, "senders");
+  check.recipients = ReadAccessList(scope, "recipients");
+  check.helo_names = ReadAccessList(scope, "helo_names");
+  check.clients = ReadAccessList(scope, "clients");
   for (int i = 0; i < scope.CountOf("require"); ++i) {
     const std::optional<int> number = scope.Enumerator("require", i);
     if (number) check.requirements.push_back(static_cast<AccessRequirement>(*number));
@@ -159,6 +138,51 @@ void NoteTrustedClients(const ConfigScope& scope, const AccessCheck& check,
 }
 
 }  // namespace
+
+AccessList ReadAccessList(const ConfigScope& scope, std::string_view field, bool allows_others) {
+  const AccessListSyntax& syntax =
+      *std::ranges::find(kAccessLists, field, &AccessListSyntax::field);
+  AccessList list;
+  bool has_entry = allows_others;
+  for (int i = 0; i < scope.CountOf(field); ++i) {
+    const std::string text = scope.Text(field, i);
+    const bool is_entry = !text.starts_with('!');
+    has_entry |= is_entry;
+    const AccessKey key = allows_others && text == "*"
+                              ? text
+                              : syntax.key_of(std::string_view(text).substr(is_entry ? 0 : 1));
+    if (!key) {
+      scope.ProblemAt(field, i,
+                      format("`{}` is not a valid entry; expected {}", text, syntax.examples));
+    } else if (list.names.emplace(*key, is_entry).first->second != is_entry) {
+      scope.ProblemAt(field, i, format("`{}` is both an entry and an exception; keep one", *key));
+    }
+  }
+  if (!has_entry && !list.empty()) {
+    scope.ProblemAt(field, 0,
+                    "a list of only exceptions matches nothing; to exempt them, put a check with "
+                    "`action: ALLOW` before this one");
+  }
+  if (field == "clients") SeparateNetworks(&list);
+  return list;
+}
+
+std::string ReadPlainName(const ConfigScope& scope) {
+  std::string name = scope.RequiredText("name");
+  if (!name.empty() && !IsPlainName(name)) {
+    scope.Problem(
+        "name",
+        format("`{}` is not a valid name; expected 1 to 64 characters of a-z A-Z 0-9 - _ .", name));
+  }
+  return name;
+}
+
+std::string ReadReplyText(const ConfigScope& scope) {
+  std::string text = scope.Text("text");
+  if (!smtp::IsAscii(text) || text.size() > kAccessTextBytesMax)
+    scope.Problem("text", format("a reply has at most {} ASCII characters", kAccessTextBytesMax));
+  return text;
+}
 
 std::shared_ptr<const AccessSettings> ReadAccessChecks(const ConfigScope& root,
                                                        const std::vector<Network>& trusted) {

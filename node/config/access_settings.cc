@@ -1,6 +1,5 @@
 #include "node/config/access_settings.h"
 
-#include "base/text.h"
 #include "smtp/protocol/address_extension.h"
 
 namespace holdfast::node {
@@ -28,16 +27,32 @@ std::optional<bool> AccessList::Find(std::string_view host) const {
 }
 
 std::optional<bool> AccessList::Find(const smtp::Path& path, std::string_view delimiters) const {
-  if (path.is_null()) return FindAccessKey(*this, "<>");
+  return Find(AccessKeysOf(path, delimiters));
+}
+
+std::optional<bool> AccessList::Find(const std::vector<std::string>& keys) const {
+  for (size_t i = 0; i < keys.size() && !names.empty(); ++i) {
+    if (const std::optional<bool> found = FindAccessKey(*this, keys[i])) return found;
+  }
+  return std::nullopt;
+}
+
+std::vector<std::string> AccessKeysOf(const smtp::Path& path, std::string_view delimiters) {
+  if (path.is_null()) return {"<>"};
   const std::string user = smtp::ToLowerAscii(smtp::UnquoteLocalPart(path.local_part));
   const std::string_view bare = smtp::WithoutExtension(user, delimiters);
-  const auto find_user_at = [&](std::string_view domain) {
-    const std::optional<bool> found = FindAccessKey(*this, format("{}@{}", user, domain));
-    return found ? found : FindAccessKey(*this, format("{}@{}", bare, domain));
+  const std::string& domain = path.domain_key;
+  std::vector<std::string> keys;
+  keys.reserve(8);
+  const auto add_user_at = [&](std::string_view at) {
+    keys.emplace_back(user).append("@").append(at);
+    if (bare != user) keys.emplace_back(bare).append("@").append(at);
   };
-  if (const std::optional<bool> found = find_user_at(path.domain_key)) return found;
-  if (const std::optional<bool> found = Find(path.domain_key)) return found;
-  return find_user_at("");
+  add_user_at(domain);
+  for (size_t at = 0; at != std::string::npos; at = domain.find('.', at + 1))
+    keys.push_back(domain.substr(at));
+  add_user_at("");
+  return keys;
 }
 
 }  // namespace holdfast::node

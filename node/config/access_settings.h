@@ -28,7 +28,11 @@ struct AccessList {
   std::optional<bool> Find(const smtp::IpAddress& address) const;
   std::optional<bool> Find(std::string_view host) const;
   std::optional<bool> Find(const smtp::Path& path, std::string_view delimiters) const;
+  std::optional<bool> Find(const std::vector<std::string>& keys) const;
 };
+
+// The names that stand for an address in a list, the most specific first.
+std::vector<std::string> AccessKeysOf(const smtp::Path& path, std::string_view delimiters);
 
 // The numbers of both enums are those of proto/config.proto.
 enum class AccessRequirement {

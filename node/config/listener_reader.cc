@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/text.h"
+#include "node/config/network_hint.h"
 #include "proto/config.pb.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/ip_address.h"
@@ -25,6 +26,7 @@ void CheckOpenRelay(const ConfigScope& scope, const ListenerSettings& listener) 
 void CheckAuthHasTls(const ConfigScope& scope, const ListenerSettings& listener) {
   const bool only_submission = listener.submission && !listener.mx && !listener.trusted;
   const bool is_usable = listener.tls != ListenerTls::kNone ||
+                         !listener.plaintext_auth_from.empty() ||
                          (listener.address.IsLoopback() && !listener.ignore_trusted_networks);
   if (!only_submission || is_usable) return;
   scope.Note(
@@ -44,6 +46,31 @@ void ReadRoles(const ConfigScope& scope, ListenerSettings* listener) {
     if (role == config::MX) listener->mx = true;
     if (role == config::SUBMISSION) listener->submission = true;
     if (role == config::TRUSTED) listener->trusted = true;
+  }
+}
+
+void ReadPlaintextAuth(const ConfigScope& scope, ListenerSettings* listener) {
+  constexpr std::string_view kField = "plaintext_auth_from";
+  std::vector<Network>& networks = listener->plaintext_auth_from;
+  for (int i = 0; i < scope.CountOf(kField); ++i) {
+    const std::string text = scope.Text(kField, i);
+    if (const auto network = Network::Parse(text); network && smtp::IpNetwork::Parse(text)) {
+      networks.push_back(*network);
+    } else {
+      scope.ProblemAt(
+          kField, i,
+          format("`{}` is not a valid network; expected \"192.0.2.0/24\" or one address{}", text,
+                 NetworkHint(text)));
+    }
+  }
+  if (networks.empty()) return;
+  if (!listener->submission) scope.ProblemAt(kField, 0, "SMTP AUTH needs the role SUBMISSION");
+  constexpr double kShareMax = 0.25;
+  if (std::max(CoveredShare(networks, *Network::Parse("0.0.0.0/0")),
+               CoveredShare(networks, *Network::Parse("2000::/3"))) >= kShareMax) {
+    scope.ProblemAt(kField, 0,
+                    "this would let passwords cross the Internet unencrypted; list the networks of "
+                    "the devices that have no TLS");
   }
 }
 
@@ -69,6 +96,8 @@ void ReadDisabledMechanisms(const ConfigScope& scope, ListenerSettings* listener
 void ReadListenerAccess(const ConfigScope& scope, ListenerSettings* listener) {
   ReadRoles(scope, listener);
   ReadDisabledMechanisms(scope, listener);
+  ReadPlaintextAuth(scope, listener);
+  scope.ReadFlag("allow_legacy_tls", &listener->allows_legacy_tls);
   scope.ReadFlag("ignore_trusted_networks", &listener->ignore_trusted_networks);
   if (listener->ignore_trusted_networks && listener->trusted) {
     scope.Problem("ignore_trusted_networks",
@@ -110,6 +139,9 @@ void ReadListenerProxies(const ConfigScope& scope, ListenerSettings* listener) {
 void CheckListenerAccess(const ConfigScope& scope, const ListenerSettings& listener) {
   CheckOpenRelay(scope, listener);
   CheckAuthHasTls(scope, listener);
+  if (listener.allows_legacy_tls && listener.tls == ListenerTls::kNone)
+    scope.Note(ProblemKind::kWarning, "allow_legacy_tls", -1,
+               "this has no effect on a listener without TLS");
 }
 
 }  // namespace holdfast::node

@@ -10,7 +10,7 @@
 
 namespace holdfast::node {
 
-// `roles`, `ignore_trusted_networks` and `disabled_auth_mechanisms`.
+// `roles`, `ignore_trusted_networks`, and the settings of SMTP AUTH and for old devices.
 void ReadListenerAccess(const ConfigScope& scope, ListenerSettings* listener);
 // The load balancers in `proxy_from`, of a listener or of the HTTP API.
 std::vector<Network> ReadProxyFrom(const ConfigScope& scope, std::string_view field = "proxy_from");

@@ -8,6 +8,7 @@
 #include <cmath>
 #include <cstring>
 #include <utility>
+#include "base/text.h"
 
 namespace holdfast::node {
 namespace {
@@ -157,6 +158,12 @@ double CoveredShare(std::vector<Network> networks, const Network& region) {
 
 bool Network::CoversAllIpv4() const {
   return prefix_bits <= kMappedPrefixBits && Contains(kMappedBase);
+}
+
+std::string HostPortName(std::string_view host, uint16_t port) {
+  if (port == 25) return std::string(host);
+  return host.find(':') == std::string_view::npos ? format("{}:{}", host, port)
+                                                  : format("[{}]:{}", host, port);
 }
 
 }  // namespace holdfast::node

@@ -56,4 +56,7 @@ struct Network {
 // How much of `region` the networks cover together, 0 to 1.
 double CoveredShare(std::vector<Network> networks, const Network& region);
 
+// "smtp.example", "smtp.example:587", "[2001:db8::1]:26".
+std::string HostPortName(std::string_view host, uint16_t port);
+
 }  // namespace holdfast::node

@@ -29,6 +29,8 @@ struct ListenerSettings {
   std::vector<Network> proxy_from;  // Load balancers; empty: clients come themselves.
   bool ignore_trusted_networks = false;
   std::set<std::string> disabled_auth_mechanisms;  // Upper case.
+  std::vector<Network> plaintext_auth_from;
+  bool allows_legacy_tls = false;
 };
 
 struct TlsFileSettings {

@@ -13,7 +13,8 @@
 #include "node/config/milter_reader.h"
 #include "node/config/network_hint.h"
 #include "node/config/pool_reader.h"
-#include "node/config/primary.h"
+#include "node/config/route_reader.h"
+#include "node/config/rule_reader.h"
 #include "node/config/stream_reader.h"
 #include "node/config/trust_reader.h"
 #include "proto/config.pb.h"
@@ -24,16 +25,8 @@ namespace holdfast::node {
 namespace {
 
 constexpr uint32_t kCountMax = 1000000;
-// From here on a policy may have forms that builds of level 1 refuse, or take for something else.
-constexpr uint32_t kNewFormsLevel = 2;
 constexpr DurationBounds kWaitBounds = {absl::Milliseconds(1), absl::Hours(24 * 30)};
 constexpr DurationBounds kExpiryBounds = {absl::ZeroDuration(), absl::Hours(24 * 365)};
-
-// An IP address as it is compared: IPv6 has many spellings.
-std::optional<std::string> AddressKey(std::string_view text) {
-  const std::optional<smtp::IpAddress> address = smtp::IpAddress::Parse(text);
-  return address ? std::optional(address->ToString()) : std::nullopt;
-}
 
 class PolicyReader {
  public:
@@ -57,7 +50,7 @@ class PolicyReader {
     ReadOwnHosts();
     ReadInbound();
     ReadNextHops();
-    root_.Nested("notices").ReadFlag("report_lost", &settings_.report_lost_notices);
+    ReadNotices();
     root_.Nested("outbound").ReadFlag("pause_when_refused", &settings_.pause_when_refused);
     root_.ReadFlag("keep_subjects", &settings_.keep_subjects);
     ReadOutboundIdentity(root_.Nested("outbound"), &settings_);
@@ -76,6 +69,7 @@ class PolicyReader {
     settings_.pools = ReadPools(root_);
     settings_.inbound_checks = ReadAccessChecks(root_, AllTrusted());
     settings_.blocklists = ReadBlocklists(root_, options_);
+    settings_.rules = ReadMailRules(root_);
     return std::move(settings_);
   }
 
@@ -323,104 +317,19 @@ class PolicyReader {
       const ConfigScope scope = root_.Nested("routes", i);
       RouteSettings route = default_route_;
       route.line = root_.LineOf("routes", i);
-      const std::optional<std::string> pattern = ReadPattern(scope, "destination", true);
-      scope.ReadNumber("port", &route.port, 1, 65535);
-      ReadTlsPolicy(scope, &route.tls);
-      route.tls_given = scope.Has("tls");
-      if (scope.Has("next_hop")) ReadNextHop(scope, &route);
-      ReadRouteTrust(scope, options_, &route);
+      const bool is_address = scope.Text("destination").find('@') != std::string::npos;
+      const std::optional<std::string> pattern =
+          is_address ? ReadRoutedAddress(scope, options_) : ReadPattern(scope, "destination", true);
+      route.pattern = pattern.value_or("");
+      ReadRoute(scope, options_, &route);
       if (!pattern) continue;
-      route.pattern = *pattern;
       const std::string key = RouteKey(route.pattern, route.sender);
+      if (route.fallback) settings_.routes.emplace(key + " fallback", *route.fallback);
       if (!settings_.routes.emplace(key, std::move(route)).second) {
         scope.Problem("destination", format("two routes for `{}`; keep one", key));
       }
     }
     settings_.routes.emplace("*", default_route_);
-  }
-
-  // "192.0.2.1", "192.0.2.1:2525" or "2001:db8::1": nothing else could be meant.
-  void TakeAddress(const ConfigScope& scope, const std::string& text, const SocketAddress& address,
-                   RouteSettings* route) const {
-    const bool with_port = text != address.ip;
-    if (options_.feature_level < kNewFormsLevel) {
-      const std::string port = with_port ? format(":{}", address.port) : "";
-      // Older builds look for its MX hosts, or refuse the policy.
-      scope.Problem("next_hop", format("`{}` needs feature level {}; write \"[{}]{}\"", text,
-                                       kNewFormsLevel, address.ip, port));
-      return;
-    }
-    if (with_port && scope.Has("port")) {
-      scope.Problem("port", "the port is given twice, here and in next_hop; keep one");
-    }
-    route->kind = NextHopKind::kHost;
-    route->host = AddressKey(address.ip).value_or(address.ip);
-    route->port = address.port;
-  }
-
-  void ReadLmtpNextHop(const ConfigScope& scope, const std::string& text,
-                       RouteSettings* route) const {
-    constexpr uint32_t kLmtpLevel = 3;
-    const absl::StatusOr<PrimaryAddress> store = PrimaryAddress::Parse(text);
-    if (!store.ok()) {
-      scope.Problem("next_hop", format("`{}` is not a valid LMTP host; expected "
-                                       "\"lmtp:[store.example.net]:24\" (TCP only)",
-                                       text));
-    } else if (options_.feature_level < kLmtpLevel) {
-      scope.Problem("next_hop", format("LMTP needs feature level {}; upgrade all nodes, then run "
-                                       "`holdfast cluster raise-level`",
-                                       kLmtpLevel));
-    } else if (scope.Has("port")) {
-      scope.Problem("port", "the port of an LMTP host belongs in next_hop: \"lmtp:[host]:24\"");
-    } else {
-      route->kind = NextHopKind::kHost;
-      route->host = store->host;
-      route->port = store->port;
-      route->lmtp = true;
-    }
-  }
-
-  void ReadNextHop(const ConfigScope& scope, RouteSettings* route) const {
-    const std::string text = scope.Text("next_hop");
-    if (smtp::EqualsIgnoreCase(text.substr(0, 5), "lmtp:")) {
-      return ReadLmtpNextHop(scope, text, route);
-    }
-    if (smtp::EqualsIgnoreCase(text, "mx")) return;
-    if (!text.starts_with('[')) {
-      const std::optional<SocketAddress> address = SocketAddress::Parse(text, route->port);
-      if (address && address->port != 0) return TakeAddress(scope, text, *address, route);
-      const std::optional<std::string> key = smtp::DomainKey(text);
-      if (!key) {
-        scope.Problem("next_hop",
-                      format("`{}` is not a valid next hop; expected \"mx\", \"example.net\" for "
-                             "its MX hosts, or \"[mail.example.net]:25\" for that host itself",
-                             text));
-        return;
-      }
-      route->kind = NextHopKind::kMxOf;
-      route->host = *key;
-      return;
-    }
-    const size_t close = text.find(']');
-    std::string host = text.substr(1, close == std::string::npos ? close : close - 1);
-    if (smtp::EqualsIgnoreCase(host.substr(0, 5), "IPv6:")) host = host.substr(5);
-    const std::string port = close == std::string::npos ? "missing" : text.substr(close + 1);
-    // The port is read by putting an address in the host's place.
-    const auto stand_in = SocketAddress::Parse("127.0.0.1" + port, route->port);
-    const std::optional<std::string> address = AddressKey(host);
-    const std::optional<std::string> name = address ? address : smtp::DomainKey(host);
-    if (!stand_in || stand_in->port == 0 || !name || name->starts_with('[')) {
-      scope.Problem("next_hop", format("`{}` is not a valid host; expected \"[mail.example.net]\", "
-                                       "\"[192.0.2.1]:2525\" or \"[2001:db8::1]:2525\"",
-                                       text));
-      return;
-    }
-    if (!port.empty() && scope.Has("port")) {
-      scope.Problem("port", "the port is given twice, here and in next_hop; keep one");
-    }
-    route->kind = NextHopKind::kHost;
-    route->host = *name;
-    route->port = stand_in->port;
   }
 
   void ReadDestinations() {
@@ -438,6 +347,18 @@ class PolicyReader {
     }
     general_.pattern = "*";
     settings_.destinations.emplace("*", general_);
+  }
+
+  void ReadNotices() {
+    const ConfigScope scope = root_.Nested("notices");
+    scope.ReadFlag("report_lost", &settings_.report_lost_notices);
+    if (!scope.Has("report_sender")) return;
+    const std::string text = scope.Text("report_sender");
+    settings_.report_sender = text == "<>" ? "" : text;
+    if (text == "<>" || smtp::ParseMailbox(text, smtp::PathRules{}).path) return;
+    scope.Problem(
+        "report_sender",
+        format("`{}` is not a valid sender; expected \"relay@example.com\" or \"<>\"", text));
   }
 
   void ReadDeadLetters() {

@@ -57,13 +57,25 @@ std::optional<PrimaryAddress> ReadPrimaryAddress(std::string_view text) {
 }  // namespace
 
 std::string PrimaryAddress::ToString() const {
+  if (!second.empty())
+    return format("{},{}", PrimaryAddress{kind, host, port, lmtp}.ToString(), second);
   if (lmtp) return format("lmtp:[{}]:{}", host, port);
   const std::string name = kind == NextHopKind::kHost ? format("[{}]", host) : host;
   return port == kPrimarySmtpPort ? name : format("{}:{}", name, port);
 }
 
 absl::StatusOr<PrimaryAddress> PrimaryAddress::Parse(std::string_view text) {
-  if (std::optional<PrimaryAddress> primary = ReadPrimaryAddress(Trimmed(text))) return *primary;
+  const size_t comma = text.find(',');
+  std::optional<PrimaryAddress> primary = ReadPrimaryAddress(Trimmed(text.substr(0, comma)));
+  if (primary && comma == std::string_view::npos) return *primary;
+  if (primary) {
+    std::string_view rest = Trimmed(text.substr(comma + 1));
+    // As in a Postfix transport, the protocol of the first host applies to both.
+    const bool is_lmtp = SkipPrefixIgnoringCase("lmtp:", &rest) || primary->lmtp;
+    const auto second = ReadPrimaryAddress(format("{}{}", is_lmtp ? "lmtp:" : "", rest));
+    if (second && second->ToString() != primary->ToString()) primary->second = second->ToString();
+    if (second) return *primary;
+  }
   return MakeStatus(absl::StatusCode::kInvalidArgument,
                     "invalid primary `{}`: expected [mail.example.com], [192.0.2.1]:2525, "
                     "lmtp:[store.example.com]:24, or example.com for the MX hosts of that name",

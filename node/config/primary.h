@@ -18,13 +18,15 @@ struct PrimaryAddress {
   std::string host;                       // As in RouteSettings.
   uint16_t port = 25;
   bool lmtp = false;
+  std::string second = {};  // The canonical form of its fallback; empty: there is none.
 
   // The canonical form, which Parse() accepts: equal primaries have equal texts.
   std::string ToString() const;
 
   // Accepts "[mail.example]", "[192.0.2.1]:2525", "192.0.2.1", "example.net" for its MX hosts, and
   // "lmtp:[store.example]:24". As in a Postfix transport map, "smtp:" or "relay:" may precede the
-  // others. Errors: kInvalidArgument, with a message for the operator.
+  // others, and a second host may follow a comma.
+  // Errors: kInvalidArgument, with a message for the operator.
   static absl::StatusOr<PrimaryAddress> Parse(std::string_view text);
 };
 

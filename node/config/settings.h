@@ -33,7 +33,7 @@ enum class NextHopKind {
 };
 
 struct RouteSettings {
-  std::string pattern;  // "example.com", ".example.com" or "*"; lower case A-labels.
+  std::string pattern;  // "example.com", ".example.com", "*" or an address; lower case A-labels.
   std::string sender;   // "user@example.com", "@example.com" or "<>", lower case; empty: everybody.
   NextHopKind kind = NextHopKind::kMx;
   std::string host;
@@ -47,8 +47,15 @@ struct RouteSettings {
   std::string client_certificate;      // The name of its secret; empty: none. With TLS only.
   bool keep_provider_fields = false;
   std::optional<uint32_t> dkim_signatures_max;
+  std::shared_ptr<const RouteSettings> fallback;  // May be null. Never of kind kMx.
+  bool is_fallback = false;
   int line = 0;  // Of the policy's text; 0: it is the default.
 };
+
+// A destination is a domain, or an address that has a route of its own.
+inline std::string_view DomainOfDestination(std::string_view destination) {
+  return destination.substr(destination.rfind('@') + 1);
+}
 
 struct RelayDomainSettings {
   std::string domain;  // Lower case A-labels; a leading dot means every domain below.
@@ -107,6 +114,7 @@ struct ReplaySettings {
 struct AccessSettings;
 struct BlocklistSettings;
 struct DomainProfiles;
+struct MailRules;
 struct MilterSettings;
 struct Streams;
 struct PoolSettings;
@@ -117,6 +125,7 @@ struct PolicySettings {
   std::vector<Network> trusted_networks;
   std::map<std::string, RelayDomainSettings> relay_domains;  // By domain.
   // By pattern; "*" is always there. A sender's own stand behind it: "* @example.com".
+  // So do copies of the fallbacks: "* fallback".
   std::map<std::string, RouteSettings> routes;
   std::map<std::string, DestinationSettings> destinations;  // By pattern; "*" is always there.
   LimitSettings limits;
@@ -132,6 +141,7 @@ struct PolicySettings {
   uint32_t unknown_recipients_percent_max = 0;       // 0: nobody is stopped for it.
   std::map<std::string, NextHopSettings> next_hops;  // By pattern; "*" is always there.
   bool report_lost_notices = false;
+  std::optional<std::string> report_sender;  // Empty: the null sender.
   DeadLetterSettings dead_letters;
   bool rebuilds_automatically = true;
   absl::Duration rebuild_interval_min = absl::Hours(24);
@@ -154,6 +164,7 @@ struct PolicySettings {
   // By destination: until then what it demands of a connection is not obeyed.
   std::map<std::string, absl::Time> tls_exceptions;
   std::shared_ptr<const MilterSettings> milters;  // Null: there is none.
+  std::shared_ptr<const MailRules> rules;         // Null: there is none.
 };
 
 }  // namespace holdfast::node

@@ -153,7 +153,7 @@ void ReadSendLimits(const ConfigScope& scope, SendLimits* limits) {
 
 void ReadRouteTrust(const ConfigScope& scope, const PolicyReadOptions& options,
                     RouteSettings* route) {
-  if (scope.Has("sender")) {
+  if (!route->is_fallback && scope.Has("sender")) {
     const std::string text = scope.Text("sender");
     const std::optional<std::string> key = text == "<>" ? text : PolicySender(text);
     if (key) {

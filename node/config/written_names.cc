@@ -32,4 +32,14 @@ std::optional<std::string> PolicySender(std::string_view text) {
   return SenderKey(WithoutLastDot(text));
 }
 
+std::optional<std::string> WrittenDestination(std::string_view text) {
+  if (text.find('@') == std::string_view::npos) return WrittenDomain(text);
+  constexpr size_t kBytesMax = 254;
+  std::optional<std::string> key = PolicySender(text);
+  if (!key || key->starts_with('@') || key->size() > kBytesMax || !smtp::IsAscii(*key) ||
+      key->find_first_of(" /*\"\\") != std::string::npos || key->starts_with('.'))
+    return std::nullopt;
+  return key;
+}
+
 }  // namespace holdfast::node

@@ -18,5 +18,7 @@ std::optional<std::string> WrittenDomain(std::string_view text);
 std::optional<std::string> WrittenSender(std::string_view text);
 // The same for the policy, limited to the forms that every release reads.
 std::optional<std::string> PolicySender(std::string_view text);
+// A domain, or an address of the plain form that a route can name.
+std::optional<std::string> WrittenDestination(std::string_view text);
 
 }  // namespace holdfast::node

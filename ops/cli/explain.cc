@@ -72,6 +72,8 @@ void AddExplain(CLI::App& app, Session& session) {
   verb->add_option("--sender,--from", *request->mutable_sender(),
                    "sender address; \"<>\" for DSNs");
   verb->add_option("--user", *request->mutable_user(), "authenticated user who sends the mail");
+  verb->add_option("--client", *request->mutable_client(),
+                   "IP address of the client, for the policy's rules");
   verb->add_flag_callback(
       "--test-route,--try", [request] { request->set_connect(true); },
       "connect, authenticate if the route requires it, and stop before MAIL");

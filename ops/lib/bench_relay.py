@@ -5,12 +5,13 @@ same sink. `accept` ends with the last 250, `end to end` when everything has arr
 each message to disk before its 250. The three nodes share this machine's cores and its disk: what they do is a lower
 bound of what three machines do.
 
---features measures what can be switched on or off instead: history, and DKIM signatures. Postfix is left out.
+--features measures what can be switched on or off instead: history, DKIM signatures and rules. Postfix is left out.
 
 A figure for Holdfast alone says nothing: quote the ratio, the machine, the size and the number of nodes.
 """
 
 import argparse
+import dataclasses
 import statistics
 import sys
 
@@ -23,6 +24,15 @@ from relays import Holdfast, Postfix, Relay, Signing, to_sink, without_history
 
 RATES = ("accept_rate", "deliver_rate")
 WIDTH = len(bench_rows.release_title("three nodes, no history"))
+# Sixteen are evaluated without a match, and four change every message.
+RULES = "".join(
+    f'rules {{ name: "c{n}" clients: "192.0.2.{n}" users: "u{n}" rewrite_sender: "c@corp.example" }}\n'
+    f'rules {{ name: "s{n}" senders: ".s{n}.example" copy_to: "archive@corp.example" }}\n'
+    f'rules {{ name: "r{n}" recipients: "r{n}@" redirect_to: "qa@corp.example" }}\n'
+    f'rules {{ name: "x{n}" recipients: "x{n}.example" reject: true }}\n'
+    f'rules {{ name: "m{n}" {action} }}\n'
+    for n, action in enumerate(('rewrite_sender: "relay@corp.example"', "hide_client: true",
+                                'remove_headers: "X-Mailer"', 'add_headers: "X-Site: one"')))
 
 
 def candidates(options: argparse.Namespace) -> list[Row[Relay]]:
@@ -36,6 +46,8 @@ def candidates(options: argparse.Namespace) -> list[Row[Relay]]:
         rows = [plain,
                 Row("no-history", f"{plain.title}, no history",
                     lambda port: without_history(nodes, to_sink(port, out))),
+                Row("rules", f"{plain.title}, 20 rules",
+                    lambda port: Holdfast(nodes, dataclasses.replace(to_sink(port, out), policy_extra=RULES))),
                 Row("signing", f"{plain.title}, signing", lambda port: Signing(nodes, to_sink(port, out)))]
     else:
         rows.append(Row(bench_rows.POSTFIX, Postfix.title, Postfix))

@@ -21,10 +21,11 @@ std::string LetterReasonOf(const rows::RecipientRow& row) {
 DeadLetter::Dsn DsnOfFailure(const command::Envelope& envelope, uint32_t recipient, bool withheld,
                              bool has_dsn) {
   if (envelope.is_digest()) return DeadLetter::DECLINED;
-  // The cluster itself has given these two kinds NOTIFY=NEVER.
+  // The cluster itself has given these three kinds NOTIFY=NEVER.
   if (envelope.is_notice()) return DeadLetter::IMPOSSIBLE;
-  if (envelope.has_redelivery() || withheld) return DeadLetter::WITHHELD;
-  const uint32_t notify = envelope.recipients(static_cast<int>(recipient)).notify();
+  const command::Recipient& to = envelope.recipients(static_cast<int>(recipient));
+  if (envelope.has_redelivery() || to.is_copy() || withheld) return DeadLetter::WITHHELD;
+  const uint32_t notify = to.notify();
   if (notify != 0 && (notify & command::NOTIFY_FAILURE) == 0) return DeadLetter::DECLINED;
   return has_dsn && !envelope.sender().empty() ? DeadLetter::PENDING : DeadLetter::IMPOSSIBLE;
 }

@@ -238,7 +238,8 @@ absl::Status ApplyStep::CheckNotices(
   for (int i = 0; i < notices.size(); ++i) {
     const command::Enqueue& enqueue = notices[i].enqueue();
     HOLDFAST_RETURN_IF_ERROR(CheckEnqueue(enqueue));
-    if (!enqueue.envelope().is_notice() || !enqueue.envelope().sender().empty() ||
+    const command::Envelope& envelope = enqueue.envelope();
+    if (!envelope.is_notice() || (!envelope.sender().empty() && !envelope.is_report()) ||
         enqueue.chunk_count() != 0 || enqueue.has_fingerprint()) {
       return absl::InvalidArgumentError(
           "a notice must have the null sender, be whole, and is nobody's submission");

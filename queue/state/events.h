@@ -23,7 +23,7 @@ class Feedback;
 
 namespace holdfast::queue {
 
-// What events repeat of the envelope of a message with a stream, mailing, tags or metadata.
+// What events repeat of the envelope of a message with a stream, mailing, labels or copies.
 struct MessageLabels {
   std::string stream;
   std::string mailing;
@@ -32,6 +32,7 @@ struct MessageLabels {
   std::string metadata;
   std::string from_address;
   std::string only_recipient;  // Empty if it has several.
+  std::vector<std::string> archive_copies;
 };
 
 // The facts about a message that log lines include.

@@ -34,8 +34,10 @@ std::string_view FeedbackEventType(const command::Feedback& feedback) {
 }
 
 std::shared_ptr<const MessageLabels> LabelsOf(const command::Envelope& envelope) {
+  const auto& recipients = envelope.recipients();
+  const bool has_copies = !recipients.empty() && recipients.rbegin()->is_copy();
   if (envelope.stream().empty() && envelope.mailing().empty() && envelope.tags().empty() &&
-      envelope.metadata().empty()) {
+      envelope.metadata().empty() && !has_copies) {
     return nullptr;
   }
   auto labels = std::make_shared<MessageLabels>();
@@ -45,7 +47,10 @@ std::shared_ptr<const MessageLabels> LabelsOf(const command::Envelope& envelope)
   labels->tags.assign(envelope.tags().begin(), envelope.tags().end());
   labels->metadata = envelope.metadata();
   labels->from_address = envelope.from_address();
-  if (envelope.recipients_size() == 1) labels->only_recipient = envelope.recipients(0).address();
+  for (auto one = recipients.rbegin(); one != recipients.rend() && one->is_copy(); ++one)
+    labels->archive_copies.push_back(one->address());
+  if (recipients.size() == 1 + std::ssize(labels->archive_copies))
+    labels->only_recipient = envelope.recipients(0).address();
   return labels;
 }
 

@@ -252,8 +252,9 @@ void MailingLedger::OnAccepted(const QueueId& id, const rows::MessageRow& messag
   tables_.PutNew(MailingMessageKey(entry->id, id), "");
   for (MailingEntry* const one : Counting(envelope.mailing())) {
     for (const command::Recipient& recipient : envelope.recipients()) {
-      // The recipients of a mailing were counted with their batch.
-      if (!HasTemplate(message)) CountAccepted(one->stats.mutable_counts());
+      // A mailing's batch has counted one recipient for each message.
+      if (!HasTemplate(message) || &recipient != &envelope.recipients(0))
+        CountAccepted(one->stats.mutable_counts());
       CountAccepted(ReceiverOf(recipient.destination(), one->stats).mutable_counts());
     }
     NoteActivity(message.accepted_us(), one->stats);

@@ -229,6 +229,11 @@ command::Enqueue ExpandedMessage(const command::Mailing& mailing, int position) 
   envelope.set_variables(recipient.variables());
   if (recipient.smtputf8()) envelope.set_smtputf8(true);
   if (!recipient.metadata().empty()) envelope.set_metadata(recipient.metadata());
+  if (recipient.has_rules()) {
+    envelope.mutable_rules()->MergeFrom(recipient.rules());
+    *envelope.mutable_recipients() = recipient.delivered_to();
+    return enqueue;
+  }
   command::Recipient& only = *envelope.add_recipients();
   only.set_address(recipient.address());
   only.set_destination(recipient.destination());

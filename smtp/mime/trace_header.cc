@@ -53,14 +53,28 @@ std::string ReceivedField(const TraceFacts& facts) {
   const auto add = [&field](std::initializer_list<std::string_view> texts) {
     for (const std::string_view text : texts) field += text;
   };
-  add({"Received: from ", CleanName(facts.client_name), " ("});
-  if (!facts.reverse_name.empty()) add({CleanName(facts.reverse_name), " "});
+  add({"Received: "});
+  if (!facts.hides_client) {
+    add({"from ", CleanName(facts.client_name), " ("});
+    if (!facts.reverse_name.empty()) add({CleanName(facts.reverse_name), " "});
+    add({facts.client_literal, ")\r\n\t"});
+  }
   // The order is that of RFC 5321 4.4: registered clauses such as tls (RFC 8314 4.3) come last.
-  add({facts.client_literal, ")\r\n\tby ", CleanName(facts.host), " with ", facts.protocol});
+  add({"by ", CleanName(facts.host), " with ", facts.protocol});
   add({"\r\n\tid ", facts.queue_id, ForClause(facts.only_recipient)});
   if (!facts.tls_cipher.empty()) add({"\r\n\ttls ", CleanName(facts.tls_cipher)});
   add({";\r\n\t", Rfc5322Date(facts.received), "\r\n"});
   return field;
+}
+
+bool IsHoldfastReceivedField(std::string_view field) {
+  constexpr std::string_view kClause = "\r\n\tid ";
+  constexpr size_t kIdBytes = 16;
+  const size_t at = field.find(kClause);
+  if (!field.starts_with("Received: ") || at == std::string_view::npos) return false;
+  field.remove_prefix(at + kClause.size());
+  return field.find_first_not_of("0123456789ABCDEFGHJKMNPQRSTVWXYZ") == kIdBytes &&
+         field.ends_with(" +0000\r\n");
 }
 
 std::string_view TransmissionType(const ProtocolFacts& facts) {

@@ -21,12 +21,15 @@ struct TraceFacts {
   std::string queue_id;
   std::string only_recipient;  // The mailbox, if the message has exactly one recipient.
   absl::Time received;
+  bool hides_client = false;
 };
 
 // Folded, ending in CRLF. Whatever the client chose is cleaned: nothing of it can end the field, a
 // comment, or a clause. It is ASCII, so that a message that needs no SMTPUTF8 of its own needs none
 // because of us: domains stand as A-labels, and a recipient that has no such form is left out.
 std::string ReceivedField(const TraceFacts& facts);
+// Whether a whole field has the layout and the kind of queue id that ReceivedField() writes.
+bool IsHoldfastReceivedField(std::string_view field);
 
 // The `with` value: SMTP, ESMTP, ESMTPS, ESMTPA, ESMTPSA, and with `smtputf8` UTF8SMTP, UTF8SMTPS,
 // UTF8SMTPA, UTF8SMTPSA.

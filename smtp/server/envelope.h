@@ -12,6 +12,8 @@
 #include <string>
 #include <vector>
 
+#include <set>
+#include <utility>
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/data_framing.h"
 #include "smtp/protocol/esmtp_params.h"
@@ -60,6 +62,15 @@ struct EnvelopeRecipient {
   std::string destination;
   std::optional<NotifySet> notify;   // Absent stays absent.
   std::optional<std::string> orcpt;  // As received.
+  bool is_redirected = false;        // By a rule.
+};
+
+// What the rules of the relay's policy have done to a transaction.
+struct RuleEffects {
+  std::vector<std::string> names;                           // Empty: nothing.
+  std::string original_sender;                              // Empty: it was not rewritten.
+  std::set<std::pair<std::string, std::string>> redirects;  // The original and the new address.
+  std::vector<Path> copies;  // For archives. They count against no limit of the sender.
 };
 
 // A transaction as it stands when content begins.
@@ -81,6 +92,7 @@ struct Envelope {
   // Further addresses that lead to a mailbox in `recipients`. They are not stored; one takes that
   // recipient's place if a filter deletes it.
   std::vector<EnvelopeRecipient> duplicates;
+  RuleEffects rules;
   // The SPF result for the reverse-path, as in Received-SPF: "pass". Empty: not evaluated.
   std::string sender_spf;
 

@@ -12,6 +12,7 @@
 #include <optional>
 #include <utility>
 
+#include <algorithm>
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mutex.h"
@@ -322,6 +323,7 @@ void Listener::Impl::Welcome(tcp::socket socket, ClientFacts client, size_t port
   const std::string key = ClientKey(client.address);
   std::shared_ptr<const TlsContext> tls;
   if (tls_ != nullptr && listen.tls != ListenTls::kNone) tls = tls_->Current();
+  if (tls != nullptr && listen.allows_legacy_tls) tls = TlsContext::AllowingLegacy(*tls);
   if (listen.tls == ListenTls::kImplicit && tls == nullptr) {
     return Refuse(std::move(socket), client,
                   Reply(421, {4, 7, 0},
@@ -337,6 +339,10 @@ void Listener::Impl::Welcome(tcp::socket socket, ClientFacts client, size_t port
   session_options.starttls_offered = tls_ != nullptr && listen.tls == ListenTls::kStartTls;
   session_options.implicit_tls = listen.tls == ListenTls::kImplicit;
   session_options.disabled_auth_mechanisms = listen.disabled_auth_mechanisms;
+  session_options.allows_plaintext_auth =
+      !client.unnamed && std::ranges::any_of(listen.plaintext_auth_from, [&](const IpNetwork& one) {
+        return one.Contains(client.address);
+      });
   auto session =
       std::make_shared<Session>(MakeTcpStream(std::move(socket), SessionStreamOptions()), services_,
                                 session_options, std::move(client), std::move(tls));

@@ -39,6 +39,8 @@ struct ListenPort {
   // (proxy_header.h). Others are turned away. Empty: clients come themselves.
   std::vector<IpNetwork> proxy_from;
   std::set<std::string> disabled_auth_mechanisms = {};  // Upper case.
+  std::vector<IpNetwork> plaintext_auth_from = {};
+  bool allows_legacy_tls = false;
 };
 
 struct ListenerOptions {

@@ -11,6 +11,8 @@
 #include <string>
 #include <string_view>
 
+#include <vector>
+#include "smtp/mime/header_edits.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/esmtp_params.h"
 #include "smtp/protocol/reply.h"
@@ -22,6 +24,9 @@ struct MailCommand {
   Path reverse_path;
   MailParameters parameters;
   std::optional<absl::Time> release_at = {};  // From HOLDFOR or HOLDUNTIL.
+  std::optional<Path> replaced_path = {};  // What the client gave, if MailDecision::sender differs.
+
+  const Path& original_path() const { return replaced_path ? *replaced_path : reverse_path; }
 };
 
 // See future_release.h.
@@ -65,6 +70,11 @@ struct MailDecision {
   std::string policy_client;
   // The record may have the message's subject.
   bool keep_subject = false;
+  // The names of the relay's rules that change the message, and their changes.
+  std::vector<std::string> rules;
+  std::optional<Path> sender;
+  HeaderEdits header;
+  bool hides_client = false;
 };
 
 struct RcptDecision {
@@ -74,6 +84,11 @@ struct RcptDecision {
   // The only reason for `refusal` is that the domain is no relay domain. A check that is
   // responsible for the domain may still accept the recipient (check_question.h).
   bool unknown_domain = false;
+  // The names of the relay's rules that apply, the addresses that replace the recipient instead of
+  // `redirect`, and those that get a copy.
+  std::vector<std::string> rules;
+  std::vector<Path> targets;
+  std::vector<Path> copies;
 };
 
 // Threads:  thread-safe, and quick: no I/O, no lock held for long.

@@ -30,7 +30,6 @@ Reply NoSuchUser() { return Reply(550, {5, 1, 1}, "No such user here"); }
 absl::StatusOr<RelayRules> RelayRules::Create(const RelayRulesOptions& options) {
   RelayRules rules;
   rules.recipient_delimiter_ = options.recipient_delimiter;
-  rules.root_to_postmaster_ = options.root_to_postmaster;
   for (const std::string& text : options.trusted_networks) {
     const std::optional<IpNetwork> network = IpNetwork::Parse(text);
     if (!network) {
@@ -143,22 +142,10 @@ bool RelayRules::IsOurMailbox(const Path& to) const {
          (relayed == exact_.end() || !Knows(relayed->second, to.local_part));
 }
 
-bool RelayRules::IsOurRoot(const Path& to, const ClientFacts& client) const {
-  if (!root_to_postmaster_) return false;
-  // At the next hop, "localhost" would be another machine.
-  const bool is_localhost =
-      (to.domain_key == "localhost" || to.domain_key == "localhost.localdomain") &&
-      !exact_.contains(to.domain_key);
-  if (!is_localhost && !hosts_.contains(to.domain_key)) return false;
-  const std::string plain = ToLowerAscii(UnquoteLocalPart(to.local_part));
-  const bool is_root = WithoutExtension(plain, recipient_delimiter_) == "root";
-  return (is_root || (is_localhost && IsPostmaster(to.local_part))) && IsTrusted(client);
-}
-
 RcptDecision RelayRules::OnRcpt(const ClientFacts& client, const RcptCommand& command) const {
   RcptDecision decision;
   const Path& to = command.recipient;
-  if (postmaster_ && (IsOurMailbox(to) || IsOurRoot(to, client))) {
+  if (postmaster_ && IsOurMailbox(to)) {
     decision.redirect = postmaster_;
     return decision;
   }

@@ -51,8 +51,6 @@ struct RelayRulesOptions {
   // Where mail for postmaster and MAILER-DAEMON at local names and for <Postmaster> goes. Without
   // it these names are like any other, and <Postmaster> is postmaster@mail_domain.
   std::string postmaster_address;
-  // That address also has the mail of trusted clients to root at `hosts` or at localhost.
-  bool root_to_postmaster = false;
   // Where the bare names of trusted clients live. Empty: nowhere.
   std::string mail_domain;
   // With "+", "user+tag" is known where "user" is (smtp/protocol/address_extension.h).
@@ -81,8 +79,6 @@ class RelayRules {
   bool Knows(const Domain& domain, std::string_view local_part) const;
   // postmaster or MAILER-DAEMON of this relay itself.
   bool IsOurMailbox(const Path& to) const;
-  // root of this machine, or postmaster@localhost, as its own programs write to them.
-  bool IsOurRoot(const Path& to, const ClientFacts& client) const;
 
   std::vector<IpNetwork> trusted_networks_;
   std::map<std::string, Domain, std::less<>> exact_;
@@ -90,7 +86,6 @@ class RelayRules {
   std::set<std::string, std::less<>> local_names_;
   std::set<std::string, std::less<>> hosts_;
   std::optional<Path> postmaster_;
-  bool root_to_postmaster_ = false;
   std::string mail_domain_;
   std::string recipient_delimiter_;
 };

@@ -66,34 +66,6 @@ TEST(RelayRulesTest, StrangersReachRelayDomainsOnly) {
   EXPECT_EQ(Ask(rules, stranger, "<a@notbackup.test>"), kDenied);
 }
 
-TEST(RelayRulesTest, WhatOurOwnMachinesWriteToRootMayGoToThePostmaster) {
-  RelayRulesOptions options = BackupMx();
-  options.hosts = {"relay.test"};
-  const ClientFacts own = Client("192.0.2.1");
-  EXPECT_EQ(Ask(Rules(options), own, "<root@relay.test>"), "accepted");
-  options.root_to_postmaster = true;
-  const RelayRules rules = Rules(options);
-  EXPECT_EQ(Ask(rules, own, "<Root@RELAY.test>"), "goes to admin@backup.test");
-  EXPECT_EQ(Ask(rules, own, "<root@backup.test>"), "accepted");
-  EXPECT_EQ(Ask(rules, Client(kStranger), "<root@relay.test>"), kDenied);
-}
-
-TEST(RelayRulesTest, RootAndPostmasterAtLocalhostAreThoseOfThisMachine) {
-  RelayRulesOptions options = BackupMx();
-  const ClientFacts own = Client("192.0.2.1");
-  EXPECT_EQ(Ask(Rules(options), own, "<root@localhost>"), "accepted");
-  options.root_to_postmaster = true;
-  options.recipient_delimiter = "+";
-  for (const std::string_view path : {"<root@localhost>", "<Root@Localhost.localdomain>",
-                                      "<root+raid@localhost>", "<postmaster@localhost>"}) {
-    EXPECT_EQ(Ask(Rules(options), own, path), "goes to admin@backup.test") << path;
-    EXPECT_EQ(Ask(Rules(options), Client(kStranger), path), kDenied) << path;
-  }
-  EXPECT_EQ(Ask(Rules(options), own, "<anna@localhost>"), "accepted");
-  options.relay_domains.push_back({"localhost", std::nullopt});
-  EXPECT_EQ(Ask(Rules(options), own, "<root@localhost>"), "accepted");
-}
-
 TEST(RelayRulesTest, APortCanIgnoreTrustedNetworks) {
   const RelayRules rules = Rules(BackupMx());
   ClientFacts client = Client("192.0.2.1");

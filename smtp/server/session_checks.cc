@@ -6,23 +6,6 @@
 namespace holdfast::smtp {
 namespace {
 
-// The ORCPT that names `recipient` (RFC 3461 4.2, RFC 6533 3). Absent if it would be too long.
-std::optional<std::string> OrcptFor(const Path& recipient) {
-  const std::string mailbox = recipient.mailbox();
-  std::string orcpt;
-  if (IsAscii(mailbox)) {
-    orcpt = format("rfc822;{}", EncodeXtext(mailbox));
-  } else {
-    orcpt = "utf-8;";
-    for (const char c : mailbox) {
-      const bool reserved = c == ' ' || c == '+' || c == '=' || c == '\\';
-      orcpt += reserved ? format("\\x{{{:02X}}}", static_cast<int>(c)) : std::string(1, c);
-    }
-  }
-  if (!ParseOriginalRecipient(orcpt, /*smtputf8=*/true)) return std::nullopt;
-  return orcpt;
-}
-
 // RFC 5321 3.1 and 3.8 allow only these two codes instead of the greeting.
 Reply AsGreeting(const Reply& refusal) {
   const int code = refusal.temporary() ? kServiceClosing : 554;
@@ -103,12 +86,8 @@ void SessionCore::OnRcptChecked(const CheckQuestion& question) {
     if (question.reply->code() == kServiceClosing) phase_ = Phase::kClosed;
   } else if (question.relay_denied && rcpt_decision_.refusal) {
     RefuseRecipient(WithLoginAdvice(*rcpt_decision_.refusal), rcpt.recipient);
-  } else if (!question.targets.empty()) {
-    const std::optional<std::string>& given = rcpt.parameters.orcpt;
-    AcceptRecipient(rcpt, question.targets, given ? given : OrcptFor(rcpt.recipient));
   } else {
-    const Path& target = rcpt_decision_.redirect ? *rcpt_decision_.redirect : rcpt.recipient;
-    AcceptRecipient(rcpt, {&target, 1}, rcpt.parameters.orcpt);
+    AcceptRecipient(rcpt, question.targets);
   }
 }
 

@@ -115,6 +115,7 @@ std::string SessionCore::TraceHeader() const {
   facts.queue_id = queue_id_;
   if (envelope_->recipients.size() == 1) facts.only_recipient = envelope_->recipients[0].mailbox;
   facts.received = envelope_->received;
+  facts.hides_client = transaction_->decision.hides_client;
   return ReceivedField(facts);
 }
 
@@ -152,7 +153,9 @@ void SessionCore::SettleHeaders() {
   const size_t begin = final_.trace_header_bytes;
   if (transaction_->decision.add_missing_fields) {
     MissingFieldFacts facts;
-    facts.sender = transaction_->mail.reverse_path;
+    const MailCommand& mail = transaction_->mail;
+    facts.sender =
+        transaction_->decision.header.from.empty() ? mail.reverse_path : mail.original_path();
     facts.host = options_.hostname;
     facts.queue_id = queue_id_;
     facts.received = std::max(envelope_->received, envelope_->release_at.value_or(absl::Time()));
@@ -176,6 +179,11 @@ void SessionCore::SettleHeaders() {
 
 // With the From that we have added: it may not be this client's either.
 bool SessionCore::InspectHeader(size_t bytes) {
+  if (const HeaderEdits& edits = transaction_->decision.header; !edits.empty()) {
+    const size_t begin = final_.trace_header_bytes;
+    const std::string edited = EditHeader(std::string_view(gathered_).substr(begin, bytes), edits);
+    gathered_.replace(begin, std::exchange(bytes, edited.size()), edited);
+  }
   const std::string_view content = std::string_view(gathered_).substr(final_.trace_header_bytes);
   const std::string_view fields = content.substr(0, bytes);
   NoteFields(fields);

@@ -237,7 +237,7 @@ Reply SessionCore::EhloReply() const {
     reply.AddLine(FutureReleaseKeyword(*offer));
   }
   if (checks_ != nullptr && checks_->OffersEtrn()) reply.AddLine("ETRN");
-  if (client_.tls.active) {
+  if (MayAuthenticate()) {
     std::string logins;
     for (const std::string& mechanism : Mechanisms()) logins += " " + mechanism;
     if (!logins.empty()) reply.AddLine("AUTH" + logins);
@@ -291,7 +291,7 @@ void SessionCore::Refuse(const Reply& reply, std::string to) {
 void SessionCore::Report(const Reply& reply, std::string to) {
   Rejection rejection;
   rejection.command = verb_;
-  if (transaction_) rejection.from = Printable(transaction_->mail.reverse_path.mailbox(), 1024);
+  if (transaction_) rejection.from = Printable(transaction_->mail.original_path().mailbox(), 1024);
   rejection.to = std::move(to);
   rejection.queue_id = queue_id_;
   rejection.failed_user = failed_user_;
@@ -360,10 +360,10 @@ std::string SessionCore::UnreportedFailure() const {
                   transaction_->recipients.empty() ? "MAIL" : "RCPT");
   if (login_ != nullptr) return "the client disconnected during AUTH";
   if (has_had_transaction_ || !client_.auth_user.empty()) return "";
-  const bool has_tls = client_.tls.active || (tls_available_ && options_.starttls_offered);
+  const bool has_tls = MayAuthenticate() || (tls_available_ && options_.starttls_offered);
   if (const std::vector<std::string> mechanisms = Mechanisms();
       client_.esmtp && has_tls && !mechanisms.empty()) {
-    if (!client_.tls.active)
+    if (!MayAuthenticate())
       return "the client left after EHLO; it may need AUTH, which is offered only after STARTTLS";
     return format("the client left after EHLO; it may support none of the AUTH mechanisms {}",
                   fmt::join(mechanisms, ", "));

@@ -136,6 +136,7 @@ class SessionCore {
     MailDecision decision;
     std::vector<EnvelopeRecipient> recipients;
     std::vector<EnvelopeRecipient> duplicates;
+    RuleEffects rules;
     std::set<std::string> known;  // Local part and destination of each, to merge repeats.
     size_t envelope_bytes = 0;    // Of both lists; see envelope_bytes_max.
     bool chunking = false;        // A BDAT was accepted.
@@ -178,6 +179,7 @@ class SessionCore {
 
   // session_login.cc: AUTH.
   void OnAuth(std::string_view arguments);
+  bool MayAuthenticate() const { return client_.tls.active || options_.allows_plaintext_auth; }
   std::optional<Reply> AuthRefusal() const;
   void OnAuthLine();
   void OnStep(const LoginStep& step);
@@ -197,8 +199,9 @@ class SessionCore {
   void RefuseRecipient(const Reply& reply, const Path& recipient);
   void RefuseTooMany(const Path& recipient);
   // Adds `targets` for the recipient and says 250, unless the envelope would grow too large.
-  void AcceptRecipient(const RcptCommand& rcpt, std::span<const Path> targets,
-                       const std::optional<std::string>& orcpt);
+  // As `rcpt_decision_` says, unless a check has expanded it to `aliases`.
+  void AcceptRecipient(const RcptCommand& rcpt, std::span<const Path> aliases);
+  void NoteRules(const Path& recipient);
   std::string ProtocolName() const;
 
   // session_content.cc: DATA, BDAT and what becomes of the content.

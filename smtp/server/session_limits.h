@@ -59,6 +59,7 @@ struct SessionOptions {
   std::set<std::string> disabled_auth_mechanisms = {};  // Upper case.
   // The `with` value of Received, if the mail came by another protocol than SMTP: "HTTPS".
   std::string protocol = {};
+  bool allows_plaintext_auth = false;  // For this client.
 };
 
 }  // namespace holdfast::smtp

@@ -33,7 +33,7 @@ std::vector<std::string> SessionCore::Mechanisms() const {
 
 std::optional<Reply> SessionCore::AuthRefusal() const {
   if (Mechanisms().empty()) return Reply(502, {5, 5, 1}, "Command not implemented");
-  if (!client_.tls.active) {
+  if (!MayAuthenticate()) {
     return tls_available_ ? Reply(538, {5, 7, 11}, "Encryption required: send STARTTLS first")
                           : Reply(454, {4, 7, 0},
                                   "Encryption required, but TLS is not available on this port");
@@ -114,7 +114,7 @@ Reply SessionCore::WithLoginAdvice(const Reply& refusal) const {
     return Reply(450, {4, 7, 0},
                  "Authentication required, and the previous attempt failed; try again later");
   }
-  if (client_.tls.active || logins_ == nullptr || (!wants_login && !no_relay)) return refusal;
+  if (MayAuthenticate() || logins_ == nullptr || (!wants_login && !no_relay)) return refusal;
   const bool has_auth = !Mechanisms().empty();
   // The server's fault, and another node may have its certificate. While one is awaited, a client
   // that is denied relaying may only have been unable to authenticate.

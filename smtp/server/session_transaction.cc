@@ -1,4 +1,5 @@
 // MAIL and RCPT: from the words of the client to an envelope (RFC 5321 4.1.1.2, 4.1.1.3).
+#include <algorithm>
 #include "base/text.h"
 #include "smtp/mime/trace_header.h"
 #include "smtp/server/future_release.h"
@@ -28,6 +29,23 @@ size_t BytesOf(const Path& to, const std::optional<std::string>& orcpt) {
   constexpr size_t kFramingBytes = 32;
   return to.local_part.size() + to.domain.size() + to.domain_key.size() +
          (orcpt ? orcpt->size() : 0) + kFramingBytes;
+}
+
+// The ORCPT that names `recipient` (RFC 3461 4.2, RFC 6533 3). Absent if it would be too long.
+std::optional<std::string> OrcptFor(const Path& recipient) {
+  const std::string mailbox = recipient.mailbox();
+  std::string orcpt;
+  if (IsAscii(mailbox)) {
+    orcpt = format("rfc822;{}", EncodeXtext(mailbox));
+  } else {
+    orcpt = "utf-8;";
+    for (const char c : mailbox) {
+      const bool reserved = c == ' ' || c == '+' || c == '=' || c == '\\';
+      orcpt += reserved ? format("\\x{{{:02X}}}", static_cast<int>(c)) : std::string(1, c);
+    }
+  }
+  if (!ParseOriginalRecipient(orcpt, /*smtputf8=*/true)) return std::nullopt;
+  return orcpt;
 }
 
 std::optional<NotifySet> WithoutSuccess(std::optional<NotifySet> notify) {
@@ -65,6 +83,11 @@ void SessionCore::OnMail(std::string_view arguments) {
     return;
   }
   transaction_ = Transaction();
+  transaction_->rules.names = std::move(decision.rules);
+  if (decision.sender && *decision.sender != mail.reverse_path) {
+    transaction_->rules.original_sender = mail.reverse_path.mailbox();
+    mail.replaced_path = std::exchange(mail.reverse_path, *decision.sender);
+  }
   transaction_->mail = std::move(mail);
   transaction_->decision = std::move(decision);
   if (checks_ == nullptr) return Say(Reply(250, {2, 1, 0}, "Ok"));
@@ -122,20 +145,17 @@ void SessionCore::OnRcpt(std::string_view arguments) {
 
   const Path& to = rcpt.recipient;
   rcpt.accepted = transaction_->recipients.size();
-  RcptDecision decision = policy_.OnRcpt(client_, transaction_->mail, rcpt);
+  const RcptDecision& decision = rcpt_decision_ = policy_.OnRcpt(client_, transaction_->mail, rcpt);
   if (decision.refusal && (checks_ == nullptr || !decision.unknown_domain)) {
-    return RefuseRecipient(WithLoginAdvice(*decision.refusal), to);
+    const bool is_by_rule = !decision.rules.empty();
+    return RefuseRecipient(is_by_rule ? *decision.refusal : WithLoginAdvice(*decision.refusal), to);
   }
   if (rcpt.accepted >= options_.limits.recipients_max) return RefuseTooMany(to);
-  if (checks_ == nullptr) {
-    const Path& target = decision.redirect ? *decision.redirect : to;
-    return AcceptRecipient(rcpt, {&target, 1}, rcpt.parameters.orcpt);
-  }
+  if (checks_ == nullptr) return AcceptRecipient(rcpt, {});
   CheckQuestion& question = NewQuestion(CheckStage::kRcpt);
   question.rcpt = std::move(rcpt);
-  question.redirected = decision.redirect.has_value();
+  question.redirected = decision.redirect || !decision.targets.empty();
   question.relay_denied = decision.refusal.has_value();
-  rcpt_decision_ = std::move(decision);
   Ask();
 }
 
@@ -193,9 +213,31 @@ void SessionCore::RefuseRecipient(const Reply& reply, const Path& recipient) {
   CloseWith421({4, 7, 0}, "Too many refused recipients");
 }
 
+void SessionCore::NoteRules(const Path& recipient) {
+  RuleEffects& effects = transaction_->rules;
+  for (const std::string& name : rcpt_decision_.rules) {
+    if (std::ranges::count(effects.names, name) == 0) effects.names.push_back(name);
+  }
+  for (const Path& to : rcpt_decision_.targets) {
+    if (effects.redirects.emplace(recipient.mailbox(), to.mailbox()).second)
+      transaction_->envelope_bytes += BytesOf(to, recipient.mailbox());
+  }
+  for (const Path& to : rcpt_decision_.copies) {
+    if (std::ranges::count(effects.copies, to) > 0) continue;
+    effects.copies.push_back(to);
+    transaction_->envelope_bytes += BytesOf(to, std::nullopt);
+  }
+}
+
 // The same mailbox twice is one recipient, with the parameters that it first had.
-void SessionCore::AcceptRecipient(const RcptCommand& rcpt, std::span<const Path> targets,
-                                  const std::optional<std::string>& orcpt) {
+void SessionCore::AcceptRecipient(const RcptCommand& rcpt, std::span<const Path> aliases) {
+  std::span<const Path> targets = aliases.empty() ? rcpt_decision_.targets : aliases;
+  std::optional<std::string> orcpt = rcpt.parameters.orcpt;
+  if (targets.empty()) {
+    targets = {rcpt_decision_.redirect ? &*rcpt_decision_.redirect : &rcpt.recipient, 1};
+  } else if (!orcpt) {
+    orcpt = OrcptFor(rcpt.recipient);
+  }
   size_t bytes = transaction_->envelope_bytes;
   for (const Path& to : targets) bytes += BytesOf(to, orcpt);
   // The first recipient may expand beyond recipients_max, or it could never be accepted.
@@ -217,8 +259,10 @@ void SessionCore::AcceptRecipient(const RcptCommand& rcpt, std::span<const Path>
     recipient.notify = notify;
     if (is_new) notify = WithoutSuccess(notify);  // RFC 3461 5.2.7.3: one success DSN for an alias.
     recipient.orcpt = orcpt;
+    recipient.is_redirected = !rcpt_decision_.targets.empty();
     transaction_->envelope_bytes += BytesOf(to, orcpt);
   }
+  NoteRules(rcpt.recipient);
   Say(Reply(250, {2, 1, 5}, "Ok"));
 }
 
@@ -250,6 +294,7 @@ std::shared_ptr<const Envelope> SessionCore::TakeEnvelope(absl::Time now) {
   envelope->release_at = mail.release_at;
   envelope->recipients = transaction_->recipients;
   envelope->duplicates = transaction_->duplicates;
+  envelope->rules = transaction_->rules;
   envelope->sender_spf = transaction_->sender_spf;
   envelope_ = envelope;
   return envelope;

@@ -88,8 +88,10 @@ int SelectByServerName(SSL* ssl, int*, void*) {
   if (context == nullptr || !context->selector() || name == nullptr) return SSL_TLSEXT_ERR_NOACK;
   const std::shared_ptr<const TlsContext> selected = context->selector()(name);
   if (selected == nullptr) return SSL_TLSEXT_ERR_NOACK;
-  return SSL_set_SSL_CTX(ssl, selected->native()) != nullptr ? SSL_TLSEXT_ERR_OK
-                                                             : SSL_TLSEXT_ERR_ALERT_FATAL;
+  const int level = SSL_get_security_level(ssl);
+  if (SSL_set_SSL_CTX(ssl, selected->native()) == nullptr) return SSL_TLSEXT_ERR_ALERT_FATAL;
+  SSL_set_security_level(ssl, level);
+  return SSL_TLSEXT_ERR_OK;
 }
 
 SSL_CTX* NewServerContext() {
@@ -130,6 +132,12 @@ absl::StatusOr<std::shared_ptr<const TlsContext>> TlsContext::ServerFromPem(
   if (native == nullptr) return absl::InternalError(TakeOpenSslError());
   std::shared_ptr<TlsContext> context(new TlsContext(native, /*is_server=*/true));
   if (!UseCertificate(native, pem)) return absl::InvalidArgumentError(TakeOpenSslError());
+  return context;
+}
+
+std::shared_ptr<const TlsContext> TlsContext::AllowingLegacy(const TlsContext& server) {
+  auto context = std::const_pointer_cast<TlsContext>(Selecting(server, server.selector_));
+  context->allows_legacy_ = true;
   return context;
 }
 

@@ -68,6 +68,8 @@ class TlsContext {
   static absl::StatusOr<std::shared_ptr<const TlsContext>> ServerFromPem(const std::string& pem);
   // A server's context that calls `selector` during the handshake. `server` is the default.
   static std::shared_ptr<const TlsContext> Selecting(const TlsContext& server, Selector selector);
+  // The same server, which also accepts TLS 1.0 and 1.1.
+  static std::shared_ptr<const TlsContext> AllowingLegacy(const TlsContext& server);
   static absl::StatusOr<std::shared_ptr<const TlsContext>> LoadClient(
       const TlsClientOptions& options);
   // A client's context for one host, with a demand about its certificate (not null): the handshake
@@ -81,6 +83,7 @@ class TlsContext {
 
   bool is_server() const { return is_server_; }
   bool verifies() const { return verifies_; }
+  bool allows_legacy() const { return allows_legacy_; }
   // May be null.
   const HostDemand* demand() const { return demand_.get(); }
   // Of a client. Contexts from Demanding() share it.
@@ -99,6 +102,7 @@ class TlsContext {
   ssl_ctx_st* const context_;
   const bool is_server_;
   bool verifies_ = false;
+  bool allows_legacy_ = false;
   std::shared_ptr<const HostDemand> demand_;
   std::shared_ptr<TlsSessionCache> sessions_;
   Selector selector_;

@@ -37,8 +37,9 @@ std::string ExplainClientError(const SSL* ssl, int reason) {
     case SSL_R_VERSION_TOO_LOW: {
       const int minor = SSL_client_version(ssl) - TLS1_VERSION;
       if (minor > 1) return "the client offers no TLS version that is enabled here";
-      return format("the client offers only {}, but TLS 1.2 is the minimum",
-                    minor < 0 ? "SSL" : format("TLS 1.{}", minor));
+      return format("the client offers only {}, but TLS 1.2 is the minimum{}",
+                    minor < 0 ? "SSL" : format("TLS 1.{}", minor),
+                    minor < 0 ? "" : " unless the listener has allow_legacy_tls");
     }
     case SSL_R_NO_SHARED_CIPHER:
     case SSL_R_NO_SHARED_SIGNATURE_ALGORITHMS:
@@ -80,6 +81,10 @@ SSL* NewSsl(const TlsContext& context) {
   SSL* ssl = SSL_new(context.native());
   HOLDFAST_CHECK(ssl != nullptr) << "out of memory for a TLS connection";
   if (context.is_server()) SSL_set_app_data(ssl, const_cast<TlsContext*>(&context));
+  if (context.allows_legacy()) {
+    SSL_set_min_proto_version(ssl, TLS1_VERSION);
+    SSL_set_security_level(ssl, 0);  // These versions sign the handshake with MD5 and SHA-1.
+  }
   return ssl;
 }
 

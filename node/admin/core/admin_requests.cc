@@ -51,7 +51,8 @@ absl::Status CheckFilter(admin::QueueFilter* filter) {
   }
   if (filter->destination().empty()) return absl::OkStatus();
   const bool below = filter->destination()[0] == '.';
-  const auto key = WrittenDomain(std::string_view(filter->destination()).substr(below ? 1 : 0));
+  const auto key =
+      WrittenDestination(std::string_view(filter->destination()).substr(below ? 1 : 0));
   if (!key) return Invalid("invalid destination `{}`: expected a domain", filter->destination());
   filter->set_destination((below ? "." : "") + *key);
   return absl::OkStatus();

@@ -142,6 +142,8 @@ constexpr ProblemTraits kProblemKinds[] = {
      ProblemTarget::AUTOMATIC_ACTION, "pauses", "A receiver refuses one source address", ""},
     {Problem::kHostAvoided, "host_avoided", ProblemTraits::kRecords, admin::ATTENTION,
      ProblemTarget::AUTOMATIC_ACTION, "pauses", "One host of several refuses every recipient", ""},
+    {Problem::kFallbackInUse, "fallback_in_use", ProblemTraits::kRecords, admin::ATTENTION,
+     ProblemTarget::AUTOMATIC_ACTION, "pauses", "Mail takes the fallback of its route", ""},
     {Problem::kPausesFull, "pauses_full", ProblemTraits::kRecords, admin::ATTENTION,
      ProblemTarget::AUTOMATIC_ACTION, "pauses",
      "So many automatic pauses are in force that no further one can begin", ""},

@@ -169,7 +169,7 @@ command::Bounce QueueHandlers::BounceOf(const FoundMessage& message, const Admin
       facts.push_back(std::move(fact));
     }
   }
-  const NoticeWriter writer(parts_.store, message.group, parts_.hostname, parts_.next_queue_id);
+  const NoticeWriter writer(parts_, parts_.store, message.group, parts_.next_queue_id);
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   MarkWithheldDsns(message.view.row.envelope(), facts, *policy, &bounce);
   StampKeepPeriods(message.view.row.envelope(), *policy, &bounce);

@@ -65,6 +65,7 @@ Problem ProblemOfPause(const Pause& pause) {
   };
   if (mail.is_fault) return action(Problem::kRouteFault, "refuses this relay");
   if (!mail.avoided_for.empty()) return action(Problem::kHostAvoided, "is avoided");
+  if (pause.diverts()) return action(Problem::kFallbackInUse, "has failed");
   if (!mail.stops_mail())
     return action(pause.is_path_fault() ? Problem::kDeliveriesStall : Problem::kAddressPaused,
                   "is paused");

@@ -15,6 +15,22 @@ namespace {
 // Three hosts that do not answer take 30 seconds.
 constexpr absl::Duration kOutboundTimeout = absl::Seconds(35);
 
+void InspectOldDevices(uint64_t node, const ListenerSettings& listener, Diagnosis* out) {
+  const auto add = [&](std::string_view what, std::string_view field) {
+    out->Add(NodeSubject(node),
+             {Verdict::kWarn,
+              "old devices",
+              format("{} accepts {}; remove {} from the node file when no device needs it",
+                     listener.address.ToString(), what, field),
+              {}},
+             "holdfast node restart");
+  };
+  std::string networks;
+  for (const Network& one : listener.plaintext_auth_from) networks += " " + one.ToString();
+  if (!networks.empty()) add("passwords without TLS from" + networks, "plaintext_auth_from");
+  if (listener.allows_legacy_tls) add("TLS 1.0 and 1.1", "allow_legacy_tls");
+}
+
 }  // namespace
 
 void Doctor::OnInspect(const peer_call::Inspect& request, const PeerAnswer& reply) {
@@ -48,6 +64,7 @@ void Doctor::Inspect(const std::string& destination, Diagnosis* out) const {
   DiagnoseBackup(self_, parts_.health.backup(), parts_.clock.Now(), out);
   if (parts_.settings.store_only) return;
   InspectCertificates(out);
+  for (const ListenerSettings& one : parts_.settings.listeners) InspectOldDevices(self_, one, out);
   InspectNextMember(out);
   if (!destination.empty()) InspectOutbound(destination, out);
 }

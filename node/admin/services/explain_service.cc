@@ -14,8 +14,10 @@
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/queue_position.h"
 #include "node/admin/explain/route_question.h"
+#include "node/admin/explain/rule_explainer.h"
 #include "node/outbound/delivery/mail_trust.h"
 #include "node/outbound/reputation/outcome_rules.h"
+#include "node/replication/env/node_health.h"
 #include "proto/explain.grpc.pb.h"
 #include "queue/state/subqueue_rows.h"
 #include "smtp/dkim/dkim_header.h"
@@ -56,6 +58,28 @@ std::string OwnWait(const admin::QueueEntry& entry, const queue::MessageView& vi
   const std::string& mailing = view.row.envelope().mailing();
   *advice = format("run `holdfast mailing resume {}` to deliver it", mailing);
   return format("the mailing {} is paused", mailing);
+}
+
+// Changes the question to the addresses that the mail would have. False: a rule rejects it.
+absl::StatusOr<bool> FollowRules(const NodeEnv& env, const admin::ExplainRequest& request,
+                                 ExplainQuestion* question, admin::ExplainResponse* response) {
+  const std::shared_ptr<const PolicySnapshot> policy = env.policy.Current();
+  const std::string user = smtp::ToLowerAscii(request.user());
+  const RuleClient client{smtp::IpAddress::Parse(request.client()), user};
+  if (!client.address && !request.client().empty())
+    return absl::InvalidArgumentError("invalid client: expected an IP address, such as 192.0.2.7");
+  smtp::Path asked = MailboxPath(question->recipient);
+  if (asked.is_null()) asked = {"any", question->destination, question->destination};
+  const RuleExplanation rules = ExplainRules(policy->settings(), client, question->sender, asked);
+  for (const std::string& line : rules.lines) AddLine("rule", line, "", response);
+  const smtp::Path to = env.health.local_accounts().Resolve(*policy, rules.recipient);
+  if (to != rules.recipient && !rules.is_rejected)
+    AddLine("rule", "root_to_postmaster redirects it to " + to.mailbox(), "", response);
+  if (to != asked) question->recipient = to.mailbox();
+  question->destination = policy->DestinationOf(to.mailbox(), to.domain_key);
+  question->sender = rules.sender;
+  response->set_node_id(env.self.value());
+  return !rules.is_rejected;
 }
 
 class ExplainService final : public AdminMethods<admin::Explain> {
@@ -134,6 +158,9 @@ absl::Status ExplainService::Recipient(const AdminCall& call, const admin::Expla
     const auto read = smtp::ReadAddress(request.recipient());
     question.recipient = read.ok() ? read->path.mailbox() : request.recipient();
   }
+  HOLDFAST_ASSIGN_OR_RETURN(const bool is_accepted,
+                            FollowRules(parts_, request, &question, response));
+  if (!is_accepted) return absl::OkStatus();
   if (question.sender) question.from_domain = DomainOf(*question.sender);
   question.user = request.user();
   question.connect = request.connect();

@@ -321,6 +321,12 @@ absl::StatusOr<std::string> MailImport::Enqueue(const salvage::Mail& mail,
   command::Command command;
   command::Enqueue& enqueue = *command.mutable_enqueue();
   enqueue = ImportedMessage(mail, parts_.policy.Current()->settings(), now);
+  if (!parts_.level.Has(Feature::kRules)) {
+    command::Envelope& envelope = *enqueue.mutable_envelope();
+    envelope.clear_rules();
+    envelope.clear_is_report();
+    for (command::Recipient& one : *envelope.mutable_recipients()) one.clear_is_copy();
+  }
   enqueue.set_queue_id(id);
   enqueue.set_body_count(1);
   AttachIdempotencyKey(claim, id, now, &command);

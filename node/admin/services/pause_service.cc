@@ -47,6 +47,7 @@ absl::StatusOr<std::string> ReadPauseTarget(const std::string& written, bool is_
   if (const auto address = smtp::IpAddress::Parse(text); is_hop && address) {
     return address->ToString();
   }
+  if (auto address = WrittenDestination(text); address && !is_hop) return *address;
   const bool below = text.starts_with('.');
   const std::optional<std::string> key =
       WrittenDomain(std::string_view(text).substr(below ? 1 : 0));
@@ -186,6 +187,14 @@ class PauseService final : public AdminMethods<admin::Pauses> {
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/true));
     if (const auto server = PrimaryAddress::Parse(mail.place); server.ok() && server->port != 25) {
       HOLDFAST_RETURN_IF_ERROR(level_.Needs(Feature::kPortPauses));
+    }
+    if (mail.place != policy_.Current()->DestinationOf(
+                          mail.place, std::string(DomainOfDestination(mail.place))) &&
+        mail.place.find('@') != std::string::npos) {
+      return MakeStatus(
+          absl::StatusCode::kInvalidArgument,
+          "invalid destination `{}`: expected a domain, or an address that has a route",
+          mail.place);
     }
     const std::optional<absl::Duration> duration = ParseDuration(request.duration());
     if (!duration || *duration < absl::Seconds(1) || *duration > kLongest) {

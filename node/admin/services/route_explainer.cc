@@ -238,6 +238,15 @@ absl::Status RouteExplainer::Explain(const ExplainQuestion& question, absl::Time
   response->set_node_id(parts_.self.value());
   response->set_destination(question.destination);
   AddLine("route", RouteText(report, *policy, route, question.destination), "", response);
+  const RouteSettings& first = policy->FirstRouteFor(question.destination, question.sender);
+  if (const Pause* const record = policy->FallbackRecord(first, question.destination)) {
+    AddLine("fallback", format("{} has failed: {}", record->mail.Text(), record->reason),
+            format("mail returns by itself, or with `{}`", record->mail.Resume().Command()),
+            response);
+  } else if (first.fallback) {
+    AddLine("fallback", HostPortName(first.fallback->host, first.fallback->port) + ", not in use",
+            "", response);
+  }
   if (!report.hosts.empty()) {
     AddLine("hosts", format("{}", fmt::join(report.hosts, "; ")), "", response);
   } else if (!report.steps.empty()) {

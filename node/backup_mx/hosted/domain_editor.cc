@@ -42,12 +42,14 @@ absl::StatusOr<std::string> ReadContact(std::string_view written, const std::str
 
 absl::StatusOr<HostedDomains::Change> ReadHostedDomain(const admin::HostedDomain& given,
                                                        const PolicySnapshot& policy,
+                                                       const FeatureLevel& level,
                                                        bool converting = false) {
   HOLDFAST_ASSIGN_OR_RETURN(std::string name, HostedDomainName(given.domain()));
   HOLDFAST_ASSIGN_OR_RETURN(
       const PrimaryAddress primary,
       PrimaryAddress::Parse(smtp::EqualsIgnoreCase(given.primary(), "mx") ? name
                                                                           : given.primary()));
+  if (!primary.second.empty()) HOLDFAST_RETURN_IF_ERROR(level.Needs(Feature::kSecondPrimaries));
   HostedSettings settings;
   settings.primary = primary.ToString();
   settings.profile_name = given.profile().empty() ? std::string(kDefaultProfile) : given.profile();
@@ -122,7 +124,7 @@ absl::Status DomainEditor::Add(const HostedCall& call, const admin::HostedAddReq
                                admin::HostedChangeResponse* response) {
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
   HOLDFAST_ASSIGN_OR_RETURN(const HostedDomains::Change change,
-                            ReadHostedDomain(request.domain(), *policy));
+                            ReadHostedDomain(request.domain(), *policy, tables_.level()));
   const HostedSettings& settings = *change.second;
   NoteDependentContacts(*policy, {change}, response);
   const HostedDomain* const before = policy->Hosted(change.first);
@@ -153,7 +155,7 @@ absl::Status DomainEditor::Load(const HostedCall& call, const admin::HostedLoadR
   uint32_t added = 0;
   for (int i = 0; i < request.domains_size(); ++i) {
     absl::StatusOr<HostedDomains::Change> change =
-        ReadHostedDomain(request.domains(i), *policy, request.converting());
+        ReadHostedDomain(request.domains(i), *policy, tables_.level(), request.converting());
     if (change.ok() && !names.insert(change->first).second) {
       change = absl::InvalidArgumentError(format("{} is given twice; keep one", change->first));
     }

@@ -124,7 +124,7 @@ bool CopySweeper::HasExpired(const Group& group) const {
   };
   // A wrong clock must not erase anything.
   return std::any_of(periods.begin(), periods.end(), has_expired) &&
-         env_.groups.LeaderOf(group.id).here && env_.health.MayStamp().ok();
+         env_.groups.LeaderOf(group.id).here && env_.health.MayExpire();
 }
 
 bool CopySweeper::AwaitsDigest(const Group& group, const queue::CopyKey& key) const {

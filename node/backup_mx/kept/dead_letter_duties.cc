@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "node/outbound/bounce/own_mail.h"
 #include "node/replication/groups/group_tables.h"
 #include "proto/command.pb.h"
 #include "queue/state/rows.h"
@@ -148,13 +149,15 @@ void DeadLetterDuties::WriteDigests(const DutyPass& pass, const SurveyedGroups& 
     std::optional<DigestProposal> next = NextDigest(input, audiences_->back());
     audiences_->pop_back();
     if (!next) continue;
+    for (auto& notice : *next->command.mutable_kept_copies()->mutable_digest()->mutable_notices())
+      AddressOwnMail(parts_, OwnMailKind::kReport, notice.mutable_enqueue(), &next->body);
     parts_.groups.Propose(kDigestGroup, std::move(next->command), BodiesOf(std::move(next->body)),
                           pass.UntilAnswered());
   }
 }
 
 bool DeadLetterDuties::MayPropose(GroupId group) const {
-  if (!parts_.groups.LeaderOf(group).here || !parts_.health.MayStamp().ok()) return false;
+  if (!parts_.groups.LeaderOf(group).here || !parts_.health.MayExpire()) return false;
   if (!parts_.policy.known()) return false;
   const auto version = queue::ReadStateVersion(GroupReader(*rows_[group.value() - 1]));
   return version.value_or(0) >= queue::kDeadLetterStateVersion;

@@ -287,9 +287,13 @@ TEST_F(CopySweeperTest, ALeaderWithACorrectClockDropsWhatHasExpired) {
   }
   groups_.leaders[GroupId(1)].here = true;
   health_.SetClockOff("wrong");
-  Run(15);
+  Run(13);
   EXPECT_EQ(Left(0).size(), 3u);
   health_.SetClockOff("");
+  health_.SetComparedClock(false);
+  Run(2);
+  EXPECT_EQ(Left(0).size(), 3u);
+  health_.SetComparedClock(true);
   Run(2);
   EXPECT_EQ(Left(0), (Found{"1 a@one.test", "9 a@one.test"}));
   EXPECT_EQ(Left(1).size(), 3u);

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "node/bulk/expansion/mailing_planner.h"
+#include "node/outbound/bounce/own_mail.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/security/auth/users.h"
 #include "proto/command.pb.h"
@@ -113,7 +114,7 @@ bool MailingDuties::IsDue(Work& work, absl::Time now) const {
 
 void MailingDuties::Pass() {
   // A wrong clock must not start, expire or erase anything.
-  if (!HasWork() || !parts_.health.MayStamp().ok()) return;
+  if (!HasWork() || !parts_.health.MayExpire()) return;
   std::deque<GroupReader> readers;
   std::vector<const queue::TablesReader*> all;
   for (Group& group : groups_) {
@@ -164,6 +165,11 @@ void MailingDuties::Propose(MailingPlan plan, Work& work) {
   const std::shared_ptr<std::atomic<int>> large = plan.writes_much ? large_writes_ : nullptr;
   for (MailingPlan::Step& step : plan.steps) {
     command::Command& command = step.proposal.command;
+    if (!command.mailing().change().notices().empty()) {
+      command::Notice& summary = *command.mutable_mailing()->mutable_change()->mutable_notices(0);
+      AddressOwnMail(parts_, OwnMailKind::kReport, summary.mutable_enqueue(),
+                     &step.proposal.bodies.front());
+    }
     auto done = [answers = work.answers, large, id = command.mailing().id(),
                  change = command.mailing().change()](const raft::ProposeResult& result) {
       if (result.status.ok()) {

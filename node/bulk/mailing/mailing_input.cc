@@ -223,6 +223,9 @@ absl::StatusOr<StoredRecipients> CheckMailingRecipients(const smtp::MessageTempl
                         "{} of {} recipients; send fewer at once, or simplify the template",
                         kRequestStepsMax, i + 1, recipients.size());
     }
+    if (stored.ok() && rules.readdress) {
+      if (absl::Status allowed = rules.readdress(&*stored); !allowed.ok()) stored = allowed;
+    }
     if (stored.ok() && (rules.keep_duplicates || seen.insert(std::move(key)).second)) {
       valid.push_back(*std::move(stored));
     } else if (stored.ok()) {

@@ -12,6 +12,7 @@
 #include "node/bulk/mailing/control_headers.h"
 #include "node/bulk/mailing/foreign_content.h"
 #include "node/bulk/mailing/mailing_input.h"
+#include "node/bulk/mailing/mailing_rules.h"
 #include "node/bulk/mailing/mailing_store.h"
 #include "node/bulk/mailing/mailing_views.h"
 #include "node/bulk/mailing/mailing_warnings.h"
@@ -34,7 +35,8 @@ struct MailingOwner {
   std::string user;                        // Empty: the operator.
   std::optional<SenderIdentity> identity;  // The user's.
   StreamSettings stream;
-  smtp::Path sender;
+  std::optional<MailingRules> rules;
+  smtp::Path sender;  // After the rules.
   uint64_t message_bytes_max = 0;
 };
 
@@ -100,8 +102,12 @@ class MailingWrite {
                           const std::string& from, uint64_t message_bytes);
   absl::Status CheckOwner(const command::Envelope& envelope);
   RecipientRules RulesFor(bool skip_invalid, bool keep_duplicates) const {
-    return {owner_.stream.unsubscribe_url, skip_invalid, keep_duplicates, owner_.message_bytes_max,
-            [this] { return parts_.clock.Now() > caller_.deadline; }};
+    return {owner_.stream.unsubscribe_url,
+            skip_invalid,
+            keep_duplicates,
+            owner_.message_bytes_max,
+            [this] { return parts_.clock.Now() > caller_.deadline; },
+            [this](command::MailingRecipient* one) { return owner_.rules->ApplyTo(one); }};
   }
   // Adds the warnings, and for an operator the suppressions, to the response. Refuses a mailing
   // whose unsubscribe link cannot work.
@@ -169,7 +175,9 @@ absl::Status MailingWrite::CheckOwner(const std::string& user, const std::string
   const std::optional<smtp::Path> sender = smtp::ParseMailbox(from, rules).path;
   if (!sender) return absl::InvalidArgumentError("from: the address is not valid");
   owner_.user = user;
-  owner_.sender = *sender;
+  const std::string& client =
+      definition_.has_envelope() ? definition_.envelope().client() : caller_.client;
+  owner_.sender = owner_.rules.emplace(parts_, client, user, *sender).sender();
   uint64_t bytes_max = policy->settings().limits.message_bytes_max;
   if (!user.empty()) {
     const std::optional<record::User> record = FindUser(*parts_.records.Current(), user);
@@ -177,7 +185,9 @@ absl::Status MailingWrite::CheckOwner(const std::string& user, const std::string
       return MakeStatus(absl::StatusCode::kPermissionDenied, "there is no user {}", user);
     owner_.identity = IdentityOf(user, *record);
     owner_.identity->recipient_delimiter = policy->settings().recipient_delimiter;
-    if (const std::optional<smtp::Reply> refusal = owner_.identity->CheckReversePath(*sender)) {
+    for (const smtp::Path& one : {owner_.sender, owner_.rules->from()}) {
+      const std::optional<smtp::Reply> refusal = owner_.identity->CheckReversePath(one);
+      if (!refusal) continue;
       return MakeStatus(absl::StatusCode::kPermissionDenied, "{}",
                         fmt::join(refusal->lines(), " "));
     }
@@ -203,7 +213,9 @@ absl::Status MailingWrite::CheckOwner(const std::string& user, const std::string
 }
 
 absl::Status MailingWrite::CheckOwner(const command::Envelope& envelope) {
-  return CheckOwner(envelope.auth_user(), envelope.stream(), envelope.from_address(),
+  const std::string& original = envelope.rules().original_sender();
+  return CheckOwner(envelope.auth_user(), envelope.stream(),
+                    original.empty() ? envelope.from_address() : original,
                     envelope.content_bytes());
 }
 
@@ -304,6 +316,7 @@ void MailingWrite::Define(const admin::CreateMailingRequest& request,
   envelope.set_sender(ascii_sender.value_or(owner_.sender.mailbox()));
   envelope.set_smtputf8(!ascii_sender);
   envelope.set_from_address(compiled.from_address());
+  owner_.rules->AddTo(&envelope);
   if (parts_.policy.Current()->settings().keep_subjects) {
     constexpr size_t kKeptSubjectBytesMax = 250;
     envelope.set_subject(smtp::Printable(request.content().subject(), kKeptSubjectBytesMax));

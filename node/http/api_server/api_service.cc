@@ -63,7 +63,7 @@ ApiService::ApiService(Parts parts)
                .handler = [this](const ApiRequest& request) { return PostMessage(request); }});
   // Also on a node without a listener, because it may lead a group.
   const auto expire = [this](const DutyPass&) {
-    if (parts_.health.MayStamp().ok()) keys_.Sweep();
+    if (parts_.health.MayExpire()) keys_.Sweep();
   };
   parts_.duties.Add({.name = "idempotency_keys",
                      .context = parts_.background,

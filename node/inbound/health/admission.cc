@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "node/config/mail_rules.h"
 #include "node/security/auth/users.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/ip_address.h"
@@ -41,7 +42,6 @@ smtp::RelayRulesOptions OptionsOf(const PolicySettings& settings, const std::str
   }
   if (!settings.mail_name.empty()) options.local_names.push_back(settings.mail_name);
   options.postmaster_address = settings.postmaster_address;
-  options.root_to_postmaster = settings.root_to_postmaster;
   options.recipient_delimiter = settings.recipient_delimiter;
   options.mail_domain = settings.mail_name;
   if (options.mail_domain.empty() && !hostname.starts_with('[')) options.mail_domain = hostname;
@@ -59,6 +59,17 @@ smtp::Reply RefusalOf(const absl::Status& status, const std::string& hostname) {
                        format("{} {}; try another host", hostname, Message(status)));
   }
   return smtp::Reply(451, {4, 3, 2}, Message(status));
+}
+
+void ApplyMessageRules(const PolicySettings& policy, const smtp::ClientFacts& client,
+                       const smtp::Path& sender, smtp::MailDecision* decision) {
+  if (policy.rules == nullptr || !decision->trusted) return;
+  MessageActions actions =
+      MatchingRules(policy, {client.address, client.auth_user}, sender).ForMessage();
+  decision->rules = NamesOf(actions.rules);
+  decision->sender = std::move(actions.sender);
+  decision->header = std::move(actions.header);
+  decision->hides_client = actions.hides_client;
 }
 
 }  // namespace
@@ -126,6 +137,7 @@ smtp::MailDecision Admission::OnMail(const smtp::ClientFacts& client,
   decision.refuse_bare_newlines =
       !decision.trusted && rules->policy->settings().bare_newlines == BareNewlines::kRefuse;
   decision.keep_subject = rules->policy->settings().keep_subjects;
+  ApplyMessageRules(rules->policy->settings(), client, command.reverse_path, &decision);
   const std::optional<SenderIdentity> identity =
       IdentityOf(client, rules->policy->settings(), *records_.Current());
   if (identity && client.auth_user.empty()) decision.policy_client = identity->name;
@@ -136,7 +148,8 @@ smtp::MailDecision Admission::OnMail(const smtp::ClientFacts& client,
 void Admission::Judge(const SenderIdentity& sender, const smtp::ClientFacts& client,
                       const smtp::MailCommand& command, smtp::MailDecision* decision) const {
   decision->inspect_header = true;
-  decision->refusal = sender.CheckReversePath(command.reverse_path);
+  decision->refusal =
+      sender.CheckReversePath(decision->sender ? *decision->sender : command.reverse_path);
   if (decision->refusal) return;
   const uint64_t bytes_max = sender.limits.message_bytes_max;
   decision->message_bytes_max = bytes_max;
@@ -157,8 +170,7 @@ std::optional<smtp::Reply> Admission::OnHeader(const smtp::ClientFacts& client,
   return identity ? identity->CheckHeader(fields) : std::nullopt;
 }
 
-smtp::RcptDecision Admission::OnRcpt(const smtp::ClientFacts& client,
-                                     const smtp::MailCommand& /*mail*/,
+smtp::RcptDecision Admission::OnRcpt(const smtp::ClientFacts& client, const smtp::MailCommand& mail,
                                      const smtp::RcptCommand& command) {
   smtp::RcptDecision decision;
   const std::shared_ptr<const Rules> rules = Current();
@@ -181,7 +193,32 @@ smtp::RcptDecision Admission::OnRcpt(const smtp::ClientFacts& client,
                            limited->name, command.accepted));
     return decision;
   }
-  return rules->relay.OnRcpt(client, command);
+  decision = rules->relay.OnRcpt(client, command);
+  if (!decision.refusal && rules->relay.IsTrusted(client))
+    Readdress(*rules, client, mail.original_path(), command.recipient, &decision);
+  return decision;
+}
+
+void Admission::Readdress(const Rules& rules, const smtp::ClientFacts& client,
+                          const smtp::Path& sender, const smtp::Path& recipient,
+                          smtp::RcptDecision* decision) const {
+  const PolicySnapshot& policy = *rules.policy;
+  const LocalAccounts& accounts = health_.local_accounts();
+  const bool is_postmaster = decision->redirect.has_value();  // RFC 5321 4.5.1.
+  if (accounts.Contains(policy, recipient))
+    decision->redirect = accounts.Resolve(policy, recipient);
+  if (policy.settings().rules == nullptr) return;
+  const RecipientActions actions =
+      MatchingRules(policy.settings(), {client.address, client.auth_user}, sender)
+          .ForRecipient(recipient);
+  if (actions.rejection && is_postmaster) return;
+  if (actions.rejection) decision->refusal = smtp::Reply(550, {5, 7, 1}, *actions.rejection);
+  decision->rules = NamesOf(actions.rules);
+  const auto resolve = [&](const smtp::Path& to) {
+    return rules.relay.OnRcpt(client, {to, {}}).redirect.value_or(accounts.Resolve(policy, to));
+  };
+  std::ranges::transform(actions.redirects, std::back_inserter(decision->targets), resolve);
+  std::ranges::transform(actions.copies, std::back_inserter(decision->copies), resolve);
 }
 
 }  // namespace holdfast::node

@@ -58,6 +58,10 @@ class Admission final : public smtp::AdmissionPolicy {
   void Judge(const SenderIdentity& sender, const smtp::ClientFacts& client,
              const smtp::MailCommand& command, smtp::MailDecision* decision) const;
 
+  // For a trusted client: the policy's `rules`, and local accounts.
+  void Readdress(const Rules& rules, const smtp::ClientFacts& client, const smtp::Path& sender,
+                 const smtp::Path& recipient, smtp::RcptDecision* decision) const;
+
   const NodeHealth& health_;
   const RecordHolder& records_;
   const std::string hostname_;

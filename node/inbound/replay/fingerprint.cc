@@ -41,11 +41,15 @@ Fingerprint::Fingerprint(const smtp::Envelope& envelope) : digest_(std::make_uni
   HOLDFAST_CHECK(digest_->context != nullptr &&
                  EVP_DigestInit_ex(digest_->context, Sha256(), nullptr) == 1)
       << "SHA-256";
-  digest_->AddField(envelope.reverse_path);
+  // Rules may give different submissions the same addresses.
+  const smtp::RuleEffects& rules = envelope.rules;
+  digest_->AddField(rules.original_sender.empty() ? envelope.reverse_path : rules.original_sender);
   std::vector<std::string> recipients;
   for (const smtp::EnvelopeRecipient& recipient : envelope.recipients) {
-    recipients.push_back(recipient.local_part + "@" + recipient.destination);
+    if (!recipient.is_redirected)
+      recipients.push_back(recipient.local_part + "@" + recipient.destination);
   }
+  for (const auto& [from, to] : rules.redirects) recipients.push_back(from);
   std::sort(recipients.begin(), recipients.end());
   digest_->AddField(std::to_string(recipients.size()));
   for (const std::string& recipient : recipients) digest_->AddField(recipient);

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/text.h"
+#include "node/replication/control/policy.h"
 
 namespace holdfast::node {
 namespace {
@@ -71,6 +72,38 @@ void EncodeOrigin(const smtp::Envelope& envelope, const smtp::FinalFacts& facts,
   out->set_from_address(facts.from_address);
   out->set_subject(facts.subject);
   out->set_verdict(facts.verdict);
+}
+
+void AddRecipient(const PolicySnapshot& policy, const smtp::Path& address, bool is_copy,
+                  google::protobuf::RepeatedPtrField<command::Recipient>* recipients) {
+  const std::string mailbox = smtp::AsciiMailbox(address).value_or(address.mailbox());
+  for (const command::Recipient& one : *recipients) {
+    if (smtp::EqualsIgnoreCase(one.address(), mailbox)) return;
+  }
+  command::Recipient& added = *recipients->Add();
+  added.set_address(mailbox);
+  added.set_destination(policy.DestinationOf(mailbox, address.domain_key));
+  added.set_is_copy(is_copy);
+  if (is_copy) added.set_notify(command::NOTIFY_NEVER);
+}
+
+void EncodeRules(const smtp::RuleEffects& effects, const PolicySnapshot& policy,
+                 command::Envelope* out) {
+  if (policy.routes_by_address()) {
+    for (command::Recipient& one : *out->mutable_recipients())
+      one.set_destination(policy.DestinationOf(one.address(), one.destination()));
+  }
+  if (effects.names.empty()) return;
+  command::AppliedRules& rules = *out->mutable_rules();
+  rules.mutable_names()->Assign(effects.names.begin(), effects.names.end());
+  rules.set_original_sender(effects.original_sender);
+  for (const auto& [from, to] : effects.redirects) {
+    command::AppliedRules::Redirect& redirect = *rules.add_redirects();
+    redirect.set_from(from);
+    redirect.set_to(to);
+  }
+  for (const smtp::Path& to : effects.copies)
+    AddRecipient(policy, to, /*is_copy=*/true, out->mutable_recipients());
 }
 
 smtp::Transaction TransactionOf(const command::Envelope& envelope) {

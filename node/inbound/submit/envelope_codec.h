@@ -12,6 +12,8 @@
 
 namespace holdfast::node {
 
+class PolicySnapshot;
+
 // `header_bytes`: up to and including the empty line; 0 when it was not found.
 void EncodeEnvelope(const smtp::Envelope& envelope, const smtp::FinalFacts& facts,
                     uint64_t header_bytes, command::Envelope* out);
@@ -23,5 +25,12 @@ void EncodeOrigin(const smtp::Envelope& envelope, const smtp::FinalFacts& facts,
 // Everything of an outgoing transaction but its recipients.
 smtp::Transaction TransactionOf(const command::Envelope& envelope);
 smtp::TransactionRecipient RecipientOf(const command::Recipient& recipient);
+
+// Appends `address` unless it is there already. Its destination follows the policy's routes.
+void AddRecipient(const PolicySnapshot& policy, const smtp::Path& address, bool is_copy,
+                  google::protobuf::RepeatedPtrField<command::Recipient>* recipients);
+// Adds the archive copies and the record of the rules, and applies the routes of single addresses.
+void EncodeRules(const smtp::RuleEffects& effects, const PolicySnapshot& policy,
+                 command::Envelope* out);
 
 }  // namespace holdfast::node

@@ -132,6 +132,9 @@ void SessionLog::OnAccepted(const smtp::Envelope& envelope, const smtp::FinalFac
   event.subject = facts.subject;
   event.verdict = facts.verdict;
   event.listener = envelope.client.listener.ToString();
+  for (const std::string& name : envelope.rules.names)
+    event.rules.append(event.rules.empty() ? "" : ",").append(name);
+  event.original_from = envelope.rules.original_sender;
   LogMailEvent(event);
 }
 

@@ -281,6 +281,8 @@ command::Command GroupSubmission::EnqueueCommand(const smtp::FinalFacts& facts) 
   enqueue.set_queue_id(queue_id_);
   const smtp::Envelope& envelope = facts.filtered ? *facts.filtered->envelope : *envelope_;
   EncodeEnvelope(envelope, facts, header_bytes_, enqueue.mutable_envelope());
+  if (DiscardReason(facts).empty())
+    EncodeRules(envelope.rules, *policy, enqueue.mutable_envelope());
   // A new node accepts mail before it has the group's rows, and mail without an origin is never
   // signed. Apply stores the envelope at any state version, so the cluster's level is enough.
   if (path_.parts_.level.Has(Feature::kRichEnvelopes) ||

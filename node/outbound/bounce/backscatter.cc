@@ -34,7 +34,8 @@ DsnRestriction DsnRestrictionFor(const command::Envelope& envelope, uint32_t rec
   if (envelope.standing() != command::STANDING_STRANGER || envelope.sender().empty()) {
     return DsnRestriction::kNone;
   }
-  const std::string& destination = envelope.recipients(static_cast<int>(recipient)).destination();
+  const std::string_view destination =
+      DomainOfDestination(envelope.recipients(static_cast<int>(recipient)).destination());
   const HostedDomain* const hosted = policy.Hosted(destination);
   // Mail that arrived for a hosted domain stays protected when the domain is removed.
   const bool is_protected =

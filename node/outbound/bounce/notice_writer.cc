@@ -44,13 +44,15 @@ queue::ReportRecipient RecipientOf(const queue::MessageView& message, const Noti
 
 }  // namespace
 
-NoticeWriter::NoticeWriter(const raft::Store& store, GroupId group, std::string hostname,
+NoticeWriter::NoticeWriter(const NodeEnv& env, const raft::Store& store, GroupId group,
                            std::function<std::string()> next_queue_id)
     : NoticeWriter(
           [&store, group](const queue::rows::BodyRefRow& ref) {
             return store.ReadBody({group, ref.index(), ref.term(), ref.ordinal()});
           },
-          std::move(hostname), std::move(next_queue_id)) {}
+          env.hostname, std::move(next_queue_id)) {
+  env_.emplace(env);
+}
 
 NoticeWriter::Original NoticeWriter::ReadOriginal(const queue::MessageView& message,
                                                   const queue::PlannedNotice& plan,
@@ -170,6 +172,8 @@ std::optional<MadeNotice> NoticeWriter::MakeOne(const queue::MessageView& messag
   made.enqueue =
       EnqueueOwnMail({report.notice_id, text.message_id, *to, text.bytes, now,
                       policy.DestinationFor(to->destination()).retry.null_sender_expiry});
+  const OwnMailKind kind = plan.for_postmaster ? OwnMailKind::kReport : OwnMailKind::kDsn;
+  if (env_) AddressOwnMail(*env_, kind, &made.enqueue, &text.bytes);
   made.body = std::make_shared<const std::string>(std::move(text.bytes));
   return made;
 }

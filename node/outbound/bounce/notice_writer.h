@@ -11,8 +11,10 @@
 #include <string>
 #include <vector>
 
+#include <optional>
 #include "base/strong_id.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
 #include "proto/command.pb.h"
 #include "queue/dsn/notice_rules.h"
 #include "queue/queue_view.h"
@@ -51,7 +53,7 @@ class NoticeWriter {
         hostname_(std::move(hostname)),
         next_queue_id_(std::move(next_queue_id)) {}
   // Of the messages of one group.
-  NoticeWriter(const raft::Store& store, GroupId group, std::string hostname,
+  NoticeWriter(const NodeEnv& env, const raft::Store& store, GroupId group,
                std::function<std::string()> next_queue_id);
 
   std::vector<MadeNotice> Make(const queue::MessageView& message,
@@ -73,6 +75,7 @@ class NoticeWriter {
   const BodyReader read_body_;
   const std::string hostname_;
   const std::function<std::string()> next_queue_id_;
+  std::optional<NodeEnv> env_;  // For AddressOwnMail().
 };
 
 }  // namespace holdfast::node

@@ -1,9 +1,25 @@
 #include "node/outbound/bounce/own_mail.h"
 
+#include "node/config/mail_rules.h"
+#include "node/replication/control/feature_level.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "queue/dsn/text_lines.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::node {
+namespace {
+
+// Elsewhere the null sender is safer, because the postmaster's domain may not let this relay send.
+std::string ReportSender(const PolicySnapshot& policy, const std::string& destination) {
+  const PolicySettings& settings = policy.settings();
+  const RouteSettings& route = policy.FirstRouteFor(destination, settings.postmaster_address);
+  const bool has_provider = route.pattern == "*" && route.kind != NextHopKind::kMx;
+  return settings.report_sender.value_or(has_provider ? settings.postmaster_address : "");
+}
+
+}  // namespace
 
 std::optional<command::Recipient> OwnMailRecipient(const std::string& address) {
   smtp::PathRules rules;
@@ -37,6 +53,40 @@ command::Enqueue EnqueueOwnMail(const OwnMail& mail) {
   envelope.set_smtputf8(!queue::IsAscii(mail.to.address()) || !queue::IsAscii(header));
   envelope.set_utf8_headers(envelope.smtputf8());
   return enqueue;
+}
+
+void AddressOwnMail(const NodeEnv& env, OwnMailKind kind, command::Enqueue* enqueue,
+                    std::string* content) {
+  const std::shared_ptr<const PolicySnapshot> policy = env.policy.Current();
+  command::Envelope& envelope = *enqueue->mutable_envelope();
+  command::Recipient& recipient = *envelope.mutable_recipients(0);
+  if (kind == OwnMailKind::kReport && env.level.Has(Feature::kReportSenders))
+    envelope.set_sender(ReportSender(*policy, recipient.destination()));
+  envelope.set_is_report(!envelope.sender().empty());
+  const MatchingRules rules(policy->settings(), {.is_cluster = true},
+                            MailboxPath(envelope.sender()));
+  const smtp::Path original = MailboxPath(recipient.address());
+  const RecipientActions actions = rules.ForRecipient(original);
+  const smtp::Path to = env.health.local_accounts().Resolve(
+      *policy, actions.redirects.empty() ? original : actions.redirects.front());
+  recipient.set_address(to.mailbox());
+  recipient.set_destination(policy->DestinationOf(recipient.address(), to.domain_key));
+  MessageActions message = rules.ForMessage();
+  for (const MailRule* rule : message.rules) envelope.mutable_rules()->add_names(rule->name);
+  for (const MailRule* rule : actions.rules) {
+    envelope.mutable_rules()->add_names(rule->name);
+    command::AppliedRules::Redirect& redirect = *envelope.mutable_rules()->add_redirects();
+    redirect.set_from(original.mailbox());
+    redirect.set_to(recipient.address());
+  }
+  if (message.sender) envelope.set_sender(message.sender->mailbox());
+  if (envelope.is_report()) message.header.from = envelope.sender();
+  if (message.header.empty()) return;
+  const std::string header = smtp::EditHeader(
+      std::string_view(*content).substr(0, envelope.header_bytes()), message.header);
+  content->replace(0, envelope.header_bytes(), header);
+  envelope.set_header_bytes(header.size());
+  envelope.set_content_bytes(content->size());
 }
 
 void UseQueueIdAsIdempotencyKey(command::Command* command) {

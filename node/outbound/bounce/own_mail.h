@@ -1,6 +1,6 @@
 // node/outbound/bounce/own_mail.h
 // The envelope of mail that the cluster writes itself: DSNs, digests, summaries of mailings, and
-// notifications. It has the null sender and one recipient, and never causes a DSN.
+// notifications. It has one recipient, and never causes a DSN.
 // Threads: pure functions.
 #pragma once
 
@@ -26,6 +26,13 @@ struct OwnMail {
   absl::Duration expiry;
 };
 command::Enqueue EnqueueOwnMail(const OwnMail& mail);
+
+struct NodeEnv;
+enum class OwnMailKind { kDsn, kReport };
+// The last step before such mail is proposed. It applies the policy's `rules`, `root_to_postmaster`
+// and `report_sender`. A DSN keeps the null sender. A redirect leads to its first address only.
+void AddressOwnMail(const NodeEnv& env, OwnMailKind kind, command::Enqueue* enqueue,
+                    std::string* content);
 
 // For an Enqueue that a new leader may repeat after a long downtime. A group
 // forgets a queue id an hour after the delivery, but this key only after 90 days. Feature level 3.

@@ -39,6 +39,7 @@ struct AttemptRecipient {
   // If set, the recipient gets a transaction of its own.
   std::shared_ptr<const RecipientTokens> tokens = nullptr;
   bool was_refused_by_avoided_host = false;  // In the last attempt.
+  bool is_copy = false;                      // For an archive.
 };
 
 // Whose word a message has: only mail of our own clients is signed.
@@ -73,6 +74,8 @@ struct AttemptTask {
   uint64_t leadership = 0;  // Of the group's duties, in which it was granted.
   std::string destination;
   uint32_t attempts_before = 0;
+  std::string last_rule;         // The outcome rule that has deferred its first recipient.
+  bool tests_first_hop = false;  // Although its route's fallback is in use.
   absl::Time accepted;
   std::string message_id;
   MailTrust vouched = MailTrust::kUnknown;

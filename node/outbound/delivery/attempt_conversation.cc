@@ -53,6 +53,8 @@ smtp::Transaction NextTransaction(const AttemptTask& task, std::vector<size_t>* 
     transaction.utf8_headers = false;
   }
   const AttemptRecipient& first = task.recipients[positions->front()];
+  // A template is rendered with the links of one recipient.
+  if (task.templated != nullptr) positions->resize(1);
   if (NeedsOwnTransaction(first)) {
     positions->resize(1);
     // The null sender asks for no bounces.

@@ -37,7 +37,8 @@ boost::asio::awaitable<bool> TryEnvelope(smtp::Connection& connection, const Rou
                                          PathResult* ended) {
   smtp::Transaction transaction;
   transaction.reverse_path = task.sender.value_or("");
-  transaction.recipients.emplace_back().mailbox = "postmaster@" + task.destination;
+  transaction.recipients.emplace_back().mailbox =
+      "postmaster@" + std::string(DomainOfDestination(task.destination));
   smtp::TransactionResult result = co_await connection.Verify(std::move(transaction));
   ApplyReplyRules({task.policy->settings().reply_rules}, &result);
   const smtp::RecipientOutcome& one = result.recipients.front();

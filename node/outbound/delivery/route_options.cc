@@ -31,7 +31,8 @@ std::optional<smtp::Route> RouteOf(const RouteSettings& settings, const std::str
   smtp::Route route;
   switch (settings.kind) {
     case NextHopKind::kMx: {
-      std::optional<smtp::Route> direct = smtp::RouteByDestination(destination);
+      std::optional<smtp::Route> direct =
+          smtp::RouteByDestination(DomainOfDestination(destination));
       if (direct) direct->port = settings.port;
       if (direct) direct->is_trusting = !DaneApplies(settings);
       return direct;

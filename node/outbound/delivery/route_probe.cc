@@ -152,6 +152,7 @@ std::string InWords(const RouteSettings& route) {
   text += format(", port {}", route.port);
   if (route.lmtp) text += ", by LMTP";
   if (route.login) text += format(", with the login {}", route.login->user);
+  if (route.is_fallback) text += ", as the fallback";
   return text;
 }
 

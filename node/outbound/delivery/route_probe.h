@@ -26,10 +26,12 @@ struct RouteProbeTask {
   std::string destination;            // A domain's routing key, or an address literal.
   std::optional<std::string> sender;  // Empty: the null sender; nullopt: any sender.
   std::shared_ptr<const PolicySnapshot> policy;
-  bool connect = true;    // If false, only DNS is queried.
-  bool envelope = false;  // RunConnectProbe() also sends MAIL, and RCPT for the postmaster.
+  bool connect = true;       // If false, only DNS is queried.
+  bool envelope = false;     // RunConnectProbe() also sends MAIL, and RCPT for the postmaster.
+  bool of_fallback = false;  // The route has one, and it is tested even if it is not in use.
 
   const RouteSettings& Route() const {
+    if (of_fallback) return *policy->FirstRouteFor(destination, sender).fallback;
     return sender ? policy->RouteFor(destination, *sender) : policy->RouteFor(destination);
   }
 };

@@ -21,9 +21,9 @@ std::optional<absl::Time> ExceptionOf(const PolicySettings& settings,
 }  // namespace
 
 StsEnforcement::StsEnforcement(StsPolicyFetcher* fetcher, const PolicySettings& settings,
-                               const RouteSettings& route, std::string destination,
+                               const RouteSettings& route, std::string_view destination,
                                const Clock& clock)
-    : destination_(std::move(destination)), clock_(clock) {
+    : destination_(DomainOfDestination(destination)), clock_(clock) {
   // MTA-STS does not apply to address literals or configured next hops. A route's own `tls` does
   // not disable it, because unlike an exception it never expires.
   if (route.kind != NextHopKind::kMx || destination_.starts_with('[')) return;

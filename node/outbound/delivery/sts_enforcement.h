@@ -28,7 +28,7 @@ class StsEnforcement {
  public:
   // `fetcher` may be null.
   StsEnforcement(StsPolicyFetcher* fetcher, const PolicySettings& settings,
-                 const RouteSettings& route, std::string destination, const Clock& clock);
+                 const RouteSettings& route, std::string_view destination, const Clock& clock);
 
   // Starts the policy lookup.
   void Begin(const boost::asio::any_io_executor& executor, smtp::Resolver& resolver);

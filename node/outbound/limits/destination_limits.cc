@@ -13,7 +13,6 @@
 namespace holdfast::node {
 namespace {
 
-constexpr uint16_t kSmtpPort = 25;
 // A stream has no connection limit; this one is never reached.
 constexpr uint32_t kStreamConnections = 1'000'000;
 // The minimum backoff, even with shorter retry intervals.
@@ -109,12 +108,6 @@ std::optional<queue::NextHopLimits> PlaceOf(const PolicySnapshot& policy,
   limits.backoff = BoundsOf(own.retry);
   limits.backoff.has_others = site.has_others;
   return queue::NextHopLimits{queue::LimitKey::NextHop(name), site.Name(), limits};
-}
-
-std::string HostPortName(std::string_view host, uint16_t port) {
-  if (port == kSmtpPort) return std::string(host);
-  return host.find(':') == std::string_view::npos ? format("{}:{}", host, port)
-                                                  : format("[{}]:{}", host, port);
 }
 
 std::optional<std::string> AddressOfLiteral(std::string_view domain) {

@@ -25,8 +25,6 @@ queue::DestinationLimits LimitsOf(const PolicySnapshot& policy, const queue::Lim
 std::optional<queue::NextHopLimits> PlaceOf(const PolicySnapshot& policy,
                                             std::string_view destination, const NextHopSite& site);
 
-// "smtp.example", "smtp.example:587", "[2001:db8::1]:26".
-std::string HostPortName(std::string_view host, uint16_t port);
 // "192.0.2.1" for "[192.0.2.1]", "2001:db8::1" for "[IPv6:2001:db8::1]".
 std::optional<std::string> AddressOfLiteral(std::string_view domain);
 

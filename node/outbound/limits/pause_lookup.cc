@@ -29,6 +29,18 @@ const Pause* PauseOfMxPort(const Pauses& pauses, const RouteSettings& route,
   return pause != nullptr && pause->actor == kPausedByNode ? pause : nullptr;
 }
 
+// An operator's pause of a route's first next hop also stops the mail at its fallback.
+std::vector<const Pause*> PausesOfFirstHop(const Pauses& pauses, const RouteSettings& first) {
+  std::vector<const Pause*> found;
+  const Pause* const of_route = PauseOfRoute(pauses, first);
+  for (const Pause& pause : pauses.all()) {
+    if (pause.actor != kPausedByNode &&
+        (&pause == of_route || pause.Covers(PausedKind::kNextHop, first.host)))
+      found.push_back(&pause);
+  }
+  return found;
+}
+
 }  // namespace
 
 std::shared_ptr<const queue::PausedTimes> PausedTimesOf(const PolicySnapshot& policy,
@@ -41,6 +53,11 @@ std::shared_ptr<const queue::PausedTimes> PausedTimesOf(const PolicySnapshot& po
   std::vector<queue::PausedSpan> spans;
   pauses.AddSpans(PausedKind::kDestination, destination, by_node, &spans);
   const RouteSettings& route = policy.RouteFor(destination, originator.sender);
+  if (route.is_fallback) {
+    for (const Pause* pause :
+         PausesOfFirstHop(pauses, policy.FirstRouteFor(destination, originator.sender)))
+      pause->AddSpans(by_node, &spans);
+  }
   if (const Pause* const pause = PauseOfRoute(pauses, route)) pause->AddSpans(by_node, &spans);
   if (const std::optional<NextHopSite> site = next_hops.SiteOf(route, destination)) {
     pauses.AddSpans(PausedKind::kNextHop, site->host, by_node, &spans, site->port);
@@ -71,6 +88,13 @@ const Pause* PauseOf(const PolicySnapshot& policy, const NextHops& next_hops,
   }
   if (const Pause* const own = PauseOfRoute(pauses, route); own != nullptr && own->Holds(now)) {
     pause = Longer(pause, own);
+  }
+  if (route.is_fallback) {
+    const auto sender =
+        originator ? std::optional<std::string_view>(originator->sender) : std::nullopt;
+    for (const Pause* one : PausesOfFirstHop(pauses, policy.FirstRouteFor(destination, sender))) {
+      if (one->Holds(now)) pause = Longer(pause, one);
+    }
   }
   if (originator == nullptr) return pause;
   for (const Pause* one : pauses.OfMailer(*originator, destination)) {

@@ -13,6 +13,7 @@
 
 #include "base/status.h"
 #include "smtp/compose/message_template.h"
+#include "smtp/mime/header_edits.h"
 
 namespace holdfast::queue::rows {
 class MessageRow;
@@ -26,6 +27,7 @@ struct TemplatedMail {
   std::string variables;
   std::string message_id;
   absl::Time date;
+  smtp::HeaderEdits edits = {};
 };
 
 // Null if the row's bodies are the content itself.

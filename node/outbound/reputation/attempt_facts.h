@@ -63,6 +63,7 @@ struct RecipientFacts {
   bool is_open_elsewhere = false;
   PrimaryDoubt doubt = {};
   std::optional<Unconfirmed> unconfirmed = std::nullopt;
+  bool calls_for_fallback = false;
 };
 
 struct AttemptFacts {
@@ -74,7 +75,8 @@ struct AttemptFacts {
 
   // The failure says nothing about the destination, whose other mail need not wait.
   bool SparesDestination() const {
-    return (wide && wide->moves) || source.is_stalled || source.concerns_only_address;
+    return (wide && wide->moves) || source.is_stalled || source.concerns_only_address ||
+           has_switched_route;
   }
 
   const AttemptReport& report;             // Outlives this.
@@ -91,6 +93,10 @@ struct AttemptFacts {
   SourceFacts source;
   bool has_untested_pause = false;  // From DestinationAutoPause.
   std::optional<ExpiryDelay> expiry_delay;
+  // From RouteFallbacks, for an attempt at the first next hop of a route with a fallback.
+  std::optional<absl::Duration> fallback_wait;  // Until the fallback is expected to be in use.
+  bool has_switched_route = false;              // It is in use already.
+  bool is_in_doubt_at_first_hop = false;        // Also after an earlier attempt.
 };
 
 }  // namespace holdfast::node

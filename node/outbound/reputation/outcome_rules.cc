@@ -84,6 +84,23 @@ struct NamedRule {
 };
 
 constexpr NamedRule kOutcomeRules[] = {
+    {OutcomeRule::kInDoubtAtFirstHop, "in_doubt_at_first_hop",
+     "the first next hop of a route with a fallback has not answered the final dot",
+     "retried there until it expires, and never takes the fallback",
+     [](const Ruling& on) {
+       return on.facts.is_in_doubt_at_first_hop &&
+              (!on.is_permanent() || on.recipient.calls_for_fallback);
+     }},
+    {OutcomeRule::kFallback, "fallback",
+     "the first next hop of a route with a fallback is unreachable, refuses our account or is over "
+     "its quota",
+     "sent to the fallback within a minute, unless other mail is delivered meanwhile",
+     [](const Ruling& on) {
+       if (!on.recipient.calls_for_fallback || !on.facts.fallback_wait || on.verdict.rule)
+         return false;
+       on.result.wait = *on.facts.fallback_wait;
+       return true;
+     }},
     {OutcomeRule::kReplyRule, "reply_rule",
      "a reply rule with a wait matches, such as for a provider's quota", "deferred for that wait",
      [](const Ruling& on) {

@@ -19,6 +19,8 @@ namespace holdfast::node {
 
 // In the order in which they are applied.
 enum class OutcomeRule : uint8_t {
+  kInDoubtAtFirstHop,
+  kFallback,
   kReplyRule,
   kOtherAddress,
   kPaused,

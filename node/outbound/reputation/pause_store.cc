@@ -131,8 +131,8 @@ bool PauseStore::Begin(const PausedMail& mail, absl::Duration duration, const st
   const std::string record =
       test ? NewTestedPause(former, from.value_or(now), duration, reason, *test)
            : NewPause(former, from.value_or(now), duration, reason);
-  return Write(PauseEdit(mail, former, record), mail.is_fault ? kUpkeepVerb : "destination pause",
-               reason);
+  const std::string_view verb = mail.diverted_for.empty() ? "destination pause" : "route fallback";
+  return Write(PauseEdit(mail, former, record), mail.is_fault ? kUpkeepVerb : verb, reason);
 }
 
 bool PauseStore::Update(const Pause& changed, std::function<void(bool)> done) {
@@ -167,7 +167,7 @@ RecordEdit PauseStore::OperatorEnds(Pause pause, absl::Time now) {
 void PauseStore::AddCollector(const NodeEnv& env) {
   const auto collect = [env](const DutyPass& pass) {
     const std::shared_ptr<const Pauses> pauses = env.policy.Current()->pauses();
-    if (pauses == nullptr || !env.health.MayStamp().ok()) return;
+    if (pauses == nullptr || !env.health.MayExpire()) return;
     const std::vector<RecordEdit> edits = PausesToDelete(*pauses, env.clock.Now());
     // Builds below that level would audit kUpkeepVerb, and their rows would differ.
     const std::string_view verb =

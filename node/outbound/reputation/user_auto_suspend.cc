@@ -20,7 +20,8 @@ bool IsUnknown(const smtp::RecipientOutcome& one) {
 
 }  // namespace
 
-void UserAutoSuspend::Hear(const std::string& user, const AttemptReport& report) {
+void UserAutoSuspend::Hear(const AttemptTask& task, const AttemptReport& report) {
+  const std::string& user = task.mailer.user;
   const uint32_t percent_max = env_.policy.Current()->settings().unknown_recipients_percent_max;
   if (percent_max == 0 || user.empty()) return;
   if (!users_.contains(user) && users_.size() >= kUsersWatched) return;
@@ -31,7 +32,9 @@ void UserAutoSuspend::Hear(const std::string& user, const AttemptReport& report)
   if (row != nullptr && row->version != answers.version) answers = {{}, 0, row->version};
   const size_t nodes = std::max<size_t>(env_.peers.nodes().size(), 1);
   const size_t watched = kAnswersWatched / nodes;
-  for (const smtp::RecipientOutcome& one : report.outcomes) {
+  for (size_t i = 0; i < report.outcomes.size(); ++i) {
+    if (task.recipients[i].is_copy) continue;
+    const smtp::RecipientOutcome& one = report.outcomes[i];
     const bool unknown = IsUnknown(one);
     if (!unknown && one.outcome != smtp::OutcomeClass::kDelivered) continue;
     answers.unknown.push_back(unknown);

@@ -36,7 +36,7 @@ class UserAutoSuspend {
   explicit UserAutoSuspend(const NodeEnv& env) : env_(env) {}
 
   // Takes the result of an attempt with this user's mail. `user` is empty for unauthenticated mail.
-  void Hear(const std::string& user, const AttemptReport& report);
+  void Hear(const AttemptTask& task, const AttemptReport& report);
 
  private:
   struct Answers {

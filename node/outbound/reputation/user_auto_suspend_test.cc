@@ -40,7 +40,10 @@ class UserAutoSuspendTest : public ::testing::Test {
         one.outcome = smtp::OutcomeClass::kPermanent;
         one.answer.meaning.cause = smtp::ReplyCause::kNoSuchRecipient;
       }
-      user_auto_suspend_.Hear(user, report);
+      AttemptTask task;
+      task.mailer.user = user;
+      task.recipients.resize(1);
+      user_auto_suspend_.Hear(task, report);
     }
   }
 

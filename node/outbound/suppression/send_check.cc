@@ -107,7 +107,7 @@ absl::StatusOr<SendCheck::Verdict> SendCheck::Check(
   Verdict verdict;
   HOLDFAST_ASSIGN_OR_RETURN(const std::optional<Suppression> row,
                             FindSuppression(tables_.reader(), hash, origin, now, rules));
-  if (row) {
+  if (row && !rules.is_archive) {
     verdict.suppressed = format("In the suppression table since {}: {}",
                                 absl::FormatTime("%Y-%m-%d", row->since, absl::UTCTimeZone()),
                                 ToString(row->reason));

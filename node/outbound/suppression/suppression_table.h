@@ -102,6 +102,7 @@ struct SuppressionRules {
   bool wide_opt_outs = false;              // The cluster is at Feature::kOptOuts.
   bool ignores_opt_outs = false;           // As in the message's envelope.
   const PolicySettings* policy = nullptr;  // Null: every stream is taken to exist.
+  bool is_archive = false;                 // Nothing suppresses it.
 };
 
 // Whether an active row stops mail of `origin`. It stops its own stream. An opt-out also stops all

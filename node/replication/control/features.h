@@ -53,6 +53,9 @@ enum class Feature : uint32_t {
   kHostMassFailures = 5,  // Mass failures across domains and senders, and avoided hosts.
   kSetAsideEvents = 5,
   kRebuilds = 5,
+  kReportSenders = 5,
+  kRules = 5,
+  kSecondPrimaries = 5,
   kPauseEvidence = 5,  // The last three members of PauseTest.
   kStoredRules = 5,    // A recipient's row names the rule that deferred it.
 };

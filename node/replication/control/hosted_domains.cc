@@ -42,6 +42,11 @@ class HostedResolver {
     route.tls = profile.tls;
     route.tls_given = profile.tls_given;
     route.implicit_tls = address.port == 465;  // RFC 8314.
+    if (!address.second.empty()) {
+      RouteSettings second = *RouteTo(address.second, profile);
+      second.is_fallback = true;
+      route.fallback = std::make_shared<const RouteSettings>(std::move(second));
+    }
     shared = std::make_shared<const RouteSettings>(std::move(route));
     return shared;
   }

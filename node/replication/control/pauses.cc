@@ -4,7 +4,9 @@
 #include <optional>
 #include <utility>
 
+#include "base/crc32c.h"
 #include "base/text.h"
+#include "node/config/settings.h"
 #include "node/replication/control/sender_forms.h"
 #include "proto/record.pb.h"
 
@@ -39,10 +41,12 @@ std::optional<PausedMail> ReadName(std::string_view name) {
   return mail;
 }
 
-// Also reads the prefixes "stream/NAME/", "source/ADDRESS/", "avoid/DOMAIN/" and "fault//".
+// Also reads the prefixes "stream/NAME/", "source/ADDRESS/", "avoid/DOMAIN/", "fallback/USER/" and
+// "fault//".
 std::optional<PausedMail> ReadPrefixedName(std::string_view name) {
   const std::string_view prefix = name.substr(0, name.find('/'));
-  if (prefix != "stream" && prefix != "source" && prefix != "fault" && prefix != "avoid") {
+  if (prefix != "stream" && prefix != "source" && prefix != "fault" && prefix != "avoid" &&
+      prefix != "fallback") {
     return ReadName(name);
   }
   const size_t begin = prefix.size() + 1;
@@ -54,6 +58,7 @@ std::optional<PausedMail> ReadPrefixedName(std::string_view name) {
   if (prefix == "stream") mail->stream = value;
   if (prefix == "source") mail->source = value;
   if (prefix == "avoid") mail->avoided_for = value;
+  if (prefix == "fallback") mail->diverted_for = value;
   mail->is_fault = prefix == "fault";
   return mail;
 }
@@ -159,6 +164,15 @@ std::optional<Pause> Read(const RecordRow& row) {
 
 }  // namespace
 
+PausedMail FallbackScope(const RouteSettings& route, std::string_view destination) {
+  PausedMail scope{PausedKind::kDestination, std::string(destination)};
+  if (route.kind != NextHopKind::kMx)
+    scope = {PausedKind::kNextHop, HostPortName(route.host, route.port)};
+  // A user name may be an API key, and have any characters.
+  scope.diverted_for = route.login ? format("{:08x}", Crc32c(route.login->user)) : "-";
+  return scope;
+}
+
 std::string PausedMail::Text() const {
   if (avoided_for == "*") return format("host {}", place);
   if (!avoided_for.empty()) return format("host {} of {}", place, avoided_for);
@@ -190,6 +204,8 @@ Remedy PausedMail::Resume() const {
 }
 
 std::string PausedMail::RecordName() const {
+  if (!diverted_for.empty())
+    return format("fallback/{}/{}", diverted_for, PausedMail{kind, place}.RecordName());
   if (!avoided_for.empty()) return format("avoid/{}/{}/{}", avoided_for, kNextHop, place);
   if (!stream.empty() || !stops_mail()) {
     const std::string_view prefix = is_fault ? "fault" : source.empty() ? "stream" : "source";
@@ -204,7 +220,8 @@ std::string PausedMail::RecordName() const {
 bool Pause::Covers(PausedKind of, std::string_view name, uint16_t port) const {
   const std::string& place = mail.place;
   if (mail.kind != of) return false;
-  if (place == name) return port == 25 || actor != kPausedByNode;
+  if (place == name || place == DomainOfDestination(name))
+    return port == 25 || actor != kPausedByNode;
   return place == "*" || (place.starts_with('.') && name.ends_with(place));
 }
 
@@ -223,7 +240,7 @@ Pauses::Pauses(std::vector<Pause> pauses) : pauses_(std::move(pauses)) {
                         [](const Pause& pause) { return pause.mail.stops_mail(); });
   for (const Pause& pause : pauses_) {
     by_name_.emplace(pause.mail.RecordName(), &pause);
-    if (pause.test && pause.mail.avoided_for.empty()) {
+    if (pause.test && pause.mail.avoided_for.empty() && pause.mail.diverted_for.empty()) {
       by_place_.emplace(pause.mail.place, &pause);
       tested_until_ = std::max(tested_until_, pause.until);
     }

@@ -52,8 +52,12 @@ struct PausedMail {
   bool is_fault = false;    // The record only reports a configuration fault of the next hop.
   // A domain or "*": the place is one host, and that mail prefers its other hosts.
   std::string avoided_for = {};
+  // A hash of a login's user, or "-": routes that go there with it take their fallback.
+  std::string diverted_for = {};
 
-  bool stops_mail() const { return source.empty() && !is_fault && avoided_for.empty(); }
+  bool stops_mail() const {
+    return source.empty() && !is_fault && avoided_for.empty() && diverted_for.empty();
+  }
   // Whether it applies to all senders.
   bool is_everybodys() const { return sender.empty() && user.empty(); }
   // "big.example", "next hop .big.example", "sender @shop.example at big.example", "user billing".
@@ -63,6 +67,12 @@ struct PausedMail {
   // The command that ends its pause.
   Remedy Resume() const;
 };
+
+struct RouteSettings;
+// The scope of the record that switches this route to its fallback.
+PausedMail FallbackScope(const RouteSettings& route, std::string_view destination);
+// Such a record lasts until it is ended, so a route does not depend on a clock.
+inline constexpr absl::Duration kFallbackDuration = absl::Hours(24 * 365 * 30);
 
 // How an automatic pause tests itself (node/outbound/reputation/pause_trials.h).
 struct PauseTest {
@@ -98,6 +108,9 @@ struct Pause {
   std::optional<PauseTest> test = std::nullopt;
 
   bool is_tested() const { return test && test->interval > absl::ZeroDuration(); }
+  bool diverts() const {
+    return !mail.diverted_for.empty() && test && until - from >= kFallbackDuration;
+  }
   // When the next attempt may begin.
   absl::Time Opens() const;
   bool IsOnProbation(absl::Time now) const {

@@ -12,6 +12,7 @@
 #include "node/config/sender_key.h"
 #include "node/replication/control/domain_patterns.h"
 #include "node/replication/control/hosted_domains.h"
+#include "node/replication/control/pauses.h"
 #include "node/replication/control/sender_forms.h"
 #include "smtp/protocol/address.h"
 
@@ -131,6 +132,12 @@ PolicySnapshot::PolicySnapshot(uint64_t version, PolicySettings settings,
       routes_by_sender_(std::any_of(settings_.routes.begin(), settings_.routes.end(),
                                     [](const auto& one) { return !one.second.sender.empty(); })) {
   HOLDFAST_CHECK(settings_.routes.contains("*") && settings_.destinations.contains("*"));
+  for (const auto& [key, route] : settings_.routes)
+    routes_by_address_ |= DomainOfDestination(route.pattern) != route.pattern;
+  if (pauses_ == nullptr) return;
+  for (const Pause& pause : pauses_->records()) {
+    if (pause.diverts()) fallbacks_in_use_ += std::hash<std::string>()(pause.mail.RecordName());
+  }
 }
 
 const HostedDomain* PolicySnapshot::Hosted(std::string_view domain) const {
@@ -145,14 +152,50 @@ bool PolicySnapshot::IsTrusted(std::string_view client) const {
 }
 
 const RouteSettings& PolicySnapshot::RouteFor(std::string_view destination) const {
-  if (const HostedDomain* hosted = Hosted(destination)) return *hosted->route;
-  return FindByDomainOrStar(settings_.routes, destination);
+  const RouteSettings& first = FirstRouteFor(destination, std::nullopt);
+  return FallbackRecord(first, destination) != nullptr ? *first.fallback : first;
 }
 
 const RouteSettings& PolicySnapshot::RouteFor(std::string_view destination,
                                               std::string_view sender) const {
-  if (!routes_by_sender_ || Hosted(destination) != nullptr) return RouteFor(destination);
-  std::vector<std::string> senders = SenderForms(sender);
+  const RouteSettings& first = FirstRouteFor(destination, sender);
+  return FallbackRecord(first, destination) != nullptr ? *first.fallback : first;
+}
+
+const Pause* PolicySnapshot::FallbackRecord(const RouteSettings& first,
+                                            std::string_view destination) const {
+  if (fallbacks_in_use_ == 0 || first.fallback == nullptr) return nullptr;
+  const Pause* const record = pauses_->Find(FallbackScope(first, destination));
+  return record != nullptr && record->diverts() ? record : nullptr;
+}
+
+std::shared_ptr<const PolicySnapshot> PolicySnapshot::WithoutPauses() const {
+  return std::make_shared<const PolicySnapshot>(version_, settings_, nullptr, hosted_);
+}
+
+std::string PolicySnapshot::DestinationOf(std::string_view address,
+                                          const std::string& domain) const {
+  if (!routes_by_address_) return domain;
+  const std::string key = format(
+      "{}@{}", smtp::ToLowerAscii(smtp::UnquoteLocalPart(address.substr(0, address.rfind('@')))),
+      domain);
+  for (const std::string& one :
+       {key, SenderKeyWithoutExtension(key, settings_.recipient_delimiter)}) {
+    // The routes of particular senders follow that for all.
+    const auto found = settings_.routes.lower_bound(one);
+    if (found != settings_.routes.end() && found->second.pattern == one) return one;
+  }
+  return domain;
+}
+
+const RouteSettings& PolicySnapshot::FirstRouteFor(std::string_view destination,
+                                                   std::optional<std::string_view> sender) const {
+  if (const HostedDomain* hosted = Hosted(destination)) return *hosted->route;
+  const std::string_view domain = DomainOfDestination(destination);
+  const bool is_address = domain.size() != destination.size();
+  if (!is_address && (!routes_by_sender_ || !sender))
+    return FindByDomainOrStar(settings_.routes, destination);
+  std::vector<std::string> senders = sender ? SenderForms(*sender) : std::vector<std::string>();
   if (!senders.empty() && !settings_.recipient_delimiter.empty()) {
     // After the address itself, and before its domain.
     senders.insert(senders.begin() + 1,
@@ -165,6 +208,7 @@ const RouteSettings& PolicySnapshot::RouteFor(std::string_view destination,
       const auto found = settings_.routes.find(RouteKey(pattern, one));
       if (found != settings_.routes.end()) return found->second;
     }
+    if (is_address) return FirstRouteFor(domain, sender);
     // `pattern` lies in `destination` until nothing of that is left.
     const size_t dot = pattern.find('.', pattern.starts_with('.') ? 1 : 0);
     if (pattern == "*") break;
@@ -174,6 +218,7 @@ const RouteSettings& PolicySnapshot::RouteFor(std::string_view destination,
 }
 
 const DestinationSettings& PolicySnapshot::DestinationFor(std::string_view destination) const {
+  destination = DomainOfDestination(destination);
   if (const HostedDomain* hosted = Hosted(destination)) return *hosted->destination;
   return FindByDomainOrStar(settings_.destinations, destination);
 }

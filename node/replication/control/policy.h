@@ -16,6 +16,7 @@
 #include <string>
 #include <string_view>
 
+#include <optional>
 #include "base/mutex.h"
 #include "node/config/settings.h"
 
@@ -24,6 +25,7 @@ namespace holdfast::node {
 class HostedDomains;
 class Pauses;
 struct HostedDomain;
+struct Pause;
 
 class PolicySnapshot {
  public:
@@ -49,11 +51,23 @@ class PolicySnapshot {
   bool IsTrusted(std::string_view client) const;
 
   // The primary of a hosted domain. Otherwise exact, then the nearest parent wildcard
-  // (".example.com"), then "*". Always answers.
+  // (".example.com"), then "*". Always answers. It is that route's fallback while that is in use.
   const RouteSettings& RouteFor(std::string_view destination) const;
   // The same for mail of `sender`, an address as received, empty for the null sender: of several
   // routes for one pattern that of the address, of its domain, or everybody's.
   const RouteSettings& RouteFor(std::string_view destination, std::string_view sender) const;
+  // The same, but never a fallback. Without `sender`, the route for all senders.
+  const RouteSettings& FirstRouteFor(std::string_view destination,
+                                     std::optional<std::string_view> sender) const;
+  // Null unless this route's fallback is in use.
+  const Pause* FallbackRecord(const RouteSettings& first, std::string_view destination) const;
+  // A hash of those records; 0 if there are none.
+  uint64_t fallbacks_in_use() const { return fallbacks_in_use_; }
+  // A copy in which no fallback is in use.
+  std::shared_ptr<const PolicySnapshot> WithoutPauses() const;
+  // The destination of a new recipient: the address if a route names it, otherwise `domain`.
+  std::string DestinationOf(std::string_view address, const std::string& domain) const;
+  bool routes_by_address() const { return routes_by_address_; }
   const DestinationSettings& DestinationFor(std::string_view destination) const;
   // Some mail may take another way than the rest for its destination.
   bool routes_by_sender() const { return routes_by_sender_; }
@@ -68,6 +82,8 @@ class PolicySnapshot {
   const std::shared_ptr<const Pauses> pauses_;
   const std::shared_ptr<const HostedDomains> hosted_;
   const bool routes_by_sender_;  // Any.
+  bool routes_by_address_ = false;
+  uint64_t fallbacks_in_use_ = 0;
 };
 
 class PolicyHolder {

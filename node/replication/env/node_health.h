@@ -17,6 +17,7 @@
 #include "base/status.h"
 #include "node/common/problem.h"
 #include "node/replication/env/disk_budget.h"
+#include "node/replication/env/local_accounts.h"
 #include "node/replication/groups/leader_table.h"
 
 namespace holdfast::node {
@@ -109,6 +110,14 @@ class NodeHealth {
   absl::Status Ready() const;
   // kUnavailable: what this node stamps with its time would be wrong.
   absl::Status MayStamp() const;
+  // False from a start until this node has compared its clock with those of a quorum.
+  bool has_compared_clock() const { return has_compared_clock_.load(); }
+  void SetComparedClock(bool compared) { has_compared_clock_.store(compared); }
+  // Whether this node may end or erase something because of its age.
+  bool MayExpire() const { return has_compared_clock() && MayStamp().ok(); }
+
+  LocalAccounts& local_accounts() { return local_accounts_; }
+  const LocalAccounts& local_accounts() const { return local_accounts_; }
 
  private:
   // Those reasons that need the lock.
@@ -129,6 +138,8 @@ class NodeHealth {
   std::atomic<bool> file_damaged_{false};
   std::atomic<bool> crash_backoff_{false};
   std::atomic<uint64_t> store_bytes_{0};
+  std::atomic<bool> has_compared_clock_{true};
+  LocalAccounts local_accounts_;
   mutable Mutex mutex_;
   std::string starting_why_ ABSL_GUARDED_BY(mutex_);
   std::string space_short_ ABSL_GUARDED_BY(mutex_);

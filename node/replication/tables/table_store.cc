@@ -138,6 +138,8 @@ absl::Status TableStore::WriteAndWait(TableBatch batch, absl::Time deadline) {
   return ProposeWithRetries(std::move(change), batch.audit(), patience).status;
 }
 
+const FeatureLevel& TableStore::level() const { return impl_->parts.level; }
+
 bool TableStore::leads() const { return impl_->parts.groups.LeadershipOf(kControlGroup).leading; }
 
 void TableStore::Propose(command::ChangeTables change, const std::optional<TableAudit>& audit,

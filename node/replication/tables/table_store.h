@@ -99,6 +99,7 @@ class TableStore {
   // Then waits briefly until this node's rows show the change.
   absl::Status WriteAndWait(TableBatch batch, absl::Time deadline);
 
+  const FeatureLevel& level() const;
   // Whether this node leads the control group: for duties that only one node should perform.
   bool leads() const;
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "node/outbound/bounce/own_mail.h"
 #include "node/replication/control/features.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/runtime/actions/announcements.h"
@@ -40,7 +41,7 @@ void LogAnnouncements(const record::Announcements& state) {
 ActionAnnouncer::ActionAnnouncer(const Parts& parts) : parts_(parts), actions_(parts) {
   for (const char* kind :
        {"destination_pause", "next_hop_pause", "sender_pause", "address_pause", "avoided_host",
-        "route_fault", "outage", "mailing_pause", "user_suspension", "node_rebuild"}) {
+        "fallback", "route_fault", "outage", "mailing_pause", "user_suspension", "node_rebuild"}) {
     gauges_[kind] = &parts.registry.AddGauge(
         "holdfast_automatic_actions",
         "Automatic actions in force in the cluster, as in holdfast action list.", {{"kind", kind}});
@@ -112,6 +113,7 @@ void ActionAnnouncer::Publish(const DutyPass& pass, const record::Announcements&
     propose(AnnouncementEvent(action), "");
   }
   if (auto mail = WriteAnnouncementMail(state, *parts_.policy.Current(), parts_.hostname)) {
+    AddressOwnMail(parts_, OwnMailKind::kReport, mail->command.mutable_enqueue(), &mail->content);
     propose(std::move(mail->command), mail->content);
   }
 }

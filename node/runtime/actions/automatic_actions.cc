@@ -34,6 +34,7 @@ ActionInForce NewAction(const char* kind, const std::string& subject, int64_t si
 const char* ActionKindOf(const PausedMail& mail) {
   if (mail.is_fault) return "route_fault";
   if (!mail.avoided_for.empty()) return "avoided_host";
+  if (!mail.diverted_for.empty()) return "fallback";
   if (!mail.source.empty()) return "address_pause";
   if (!mail.is_everybodys()) return "sender_pause";
   return mail.kind == PausedKind::kNextHop ? "next_hop_pause" : "destination_pause";

@@ -17,6 +17,8 @@ constexpr absl::Duration kBalanceInterval = absl::Seconds(1);
 constexpr absl::Duration kBeginningInterval = absl::Milliseconds(100);
 // A node that was silent for so long takes no groups.
 constexpr absl::Duration kBeatLifetime = absl::Seconds(3);
+// Mail waits no longer for a leader that hears too few clocks to confirm or refute its own.
+constexpr absl::Duration kClockComparisonMax = absl::Seconds(10);
 // Followers that are closer to each other than this are equally fit to lead.
 constexpr raft::LogIndex kEntriesBehindMax = 100;
 
@@ -26,7 +28,9 @@ ClusterDuties::ClusterDuties(const Parts& parts, Options options)
     : parts_(parts),
       options_(std::move(options)),
       started_(parts.clock.Now()),
-      placement_(options_.self, options_.shedding) {}
+      placement_(options_.self, options_.shedding) {
+  parts_.health.SetComparedClock(parts_.guard == nullptr);
+}
 
 void ClusterDuties::Tick() {
   const std::vector<raft::GroupStatus> groups = parts_.groups.Statuses();
@@ -42,11 +46,7 @@ void ClusterDuties::Tick() {
   FollowPolicy(groups);
   const absl::Duration now = parts_.clock.SinceBoot();
   if (now < next_balance_) {
-    // A node that starts during a clock jump may lead, and expire mail, before the next round.
-    const auto has_jump = [](const auto& one) { return one.second.beat.clock_jump_us() != 0; };
-    if (parts_.guard != nullptr && !parts_.guard->confirmed() &&
-        std::ranges::any_of(parts_.peers.beats().All(), has_jump))
-      LookAround(groups, now);
+    if (!parts_.health.has_compared_clock() && !clock_off_) LookAround(groups, now);
     if (!parts_.health.store_only()) return;
     // Mail waits for as long as this node leads its group.
     for (const raft::GroupStatus& group : groups) {
@@ -273,6 +273,7 @@ void ClusterDuties::LookAround(const std::vector<raft::GroupStatus>& groups, abs
       continue;
     }
     const peer_call::Beat& beat = heard->beat;
+    parts_.health.local_accounts().AddHost(beat.hostname());
     reports.push_back({voter, true, beat.fitness().has_room(), beat.ready() && !beat.draining(),
                        beat.fitness().overloaded()});
     // Its clock as it stood when it spoke, against ours of that moment.
@@ -289,6 +290,11 @@ void ClusterDuties::LookAround(const std::vector<raft::GroupStatus>& groups, abs
   }
   parts_.load.Judge(reports, std::move(others_ahead));
   FollowClock(parts_.load.clock_state().off);
+  if (parts_.health.has_compared_clock()) return;
+  if (std::ranges::none_of(groups, &raft::GroupStatus::leading) || !leading_since_)
+    leading_since_ = now;
+  parts_.health.SetComparedClock(
+      !clock_off_ && (parts_.guard->confirmed() || now - *leading_since_ > kClockComparisonMax));
 }
 
 absl::Time ClusterDuties::SystemTime() const {

@@ -170,6 +170,7 @@ class ClusterDuties {
   absl::Duration next_balance_;
   absl::Duration next_beginning_;
   bool clock_off_ = false;
+  std::optional<absl::Duration> leading_since_;  // Until the clock is compared.
   const absl::Duration started_since_boot_ = parts_.clock.SinceBoot();
   TransferGrace grace_;
   std::string cannot_lead_;

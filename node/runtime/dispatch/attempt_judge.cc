@@ -27,7 +27,8 @@ AttemptFacts AttemptJudge::Observe(const AttemptTask& task, const AttemptReport&
   if (const auto ip = smtp::IpAddress::Parse(report.host.local)) parts_.sources.NoteEndpoint(*ip);
   trials_.OnDone(task, report);
   AttemptFacts facts(report);
-  facts.wide = refusals_.Observe(task, report);
+  parts_.fallbacks.Observe(task, &facts);
+  if (!facts.has_switched_route) facts.wide = refusals_.Observe(task, report);
   if (task.source) facts.source = parts_.sources.Observe(task, report, facts.wide.has_value());
   facts.source.is_stalled = parts_.paths.OnAttempt(task, report);
   facts.source.tunnel_failed = task.source && FindUnanswered(report) != nullptr &&
@@ -103,8 +104,8 @@ AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::Message
     facts.expiry_delay = parts_.paths.DelayExpiry(task, verdict);
     if (facts.expiry_delay) verdict = Decide(facts);
   }
-  refusals_.OnVerdict(task, facts, verdict);
-  users_.Hear(envelope.auth_user(), verdict.report);
+  if (!facts.fallback_wait) refusals_.OnVerdict(task, facts, verdict);
+  users_.Hear(task, verdict.report);
   if (parts_.outages != nullptr) parts_.outages->OnVerdict(verdict);
   if (state_version < LevelOf(Feature::kStoredRules)) AddGuardRemarks(&verdict);
   return verdict;

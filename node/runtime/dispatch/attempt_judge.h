@@ -15,6 +15,7 @@
 #include "node/outbound/reputation/user_auto_suspend.h"
 #include "node/outbound/reputation/wide_refusals.h"
 #include "node/runtime/dispatch/outbound_monitor.h"
+#include "node/runtime/dispatch/route_fallbacks.h"
 #include "node/runtime/dispatch/second_opinions.h"
 #include "queue/queue_view.h"
 
@@ -32,6 +33,7 @@ class AttemptJudge {
     SourceEntry& sources;
     PathMonitor& paths;
     OutboundMonitor& outbound;
+    RouteFallbacks& fallbacks;
     OutageService* outages = nullptr;  // May be null.
   };
   explicit AttemptJudge(const Parts& parts);
@@ -44,6 +46,7 @@ class AttemptJudge {
 
   SecondOpinions& opinions() { return opinions_; }
   PauseTrials& trials() { return trials_; }
+  RouteFallbacks& fallbacks() { return parts_.fallbacks; }
   const DestinationAutoPause& untested_pauses() const { return untested_pauses_; }
 
  private:

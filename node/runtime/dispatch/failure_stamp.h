@@ -15,7 +15,8 @@
 namespace holdfast::node {
 
 // The outcome begins with the report's recipients, in their order.
-inline void StampBounceClasses(const AttemptReport& report, command::AttemptOutcome* outcome) {
+inline void StampBounceClasses(const AttemptTask& task, const AttemptReport& report,
+                               command::AttemptOutcome* outcome) {
   for (size_t i = 0; i < report.outcomes.size() && std::cmp_less(i, outcome->recipients_size());
        ++i) {
     command::RecipientOutcome& one = *outcome->mutable_recipients(static_cast<int>(i));
@@ -23,7 +24,8 @@ inline void StampBounceClasses(const AttemptReport& report, command::AttemptOutc
     const smtp::Answer& answer = report.outcomes[i].answer;
     const smtp::ReplyMeaning meaning =
         answer.from_remote ? answer.meaning : smtp::ClassifyReply({0, answer.enhanced, one.text()});
-    one.set_bounce_class(std::string(BounceClass(meaning)));
+    // An unknown archive says nothing about the sender's list.
+    one.set_bounce_class(task.recipients[i].is_copy ? "other" : std::string(BounceClass(meaning)));
   }
 }
 

@@ -74,7 +74,7 @@ GroupDuties::GroupDuties(GroupId group, const DutyParts& parts, const DutyOption
       scheduler_(options.scheduler, route_lookup_, parts.permits, group.value()),
       next_hop_entry_(scheduler_, parts.next_hops, parts.policy, parts.apply, parts.clock,
                       parts.judge.trials()),
-      notices_(parts.store, group, options.hostname, parts.next_queue_id),
+      notices_(parts, parts.store, group, parts.next_queue_id),
       outcomes_(notices_, parts.next_hops),
       recorder_(std::make_shared<Recorder>(group, parts.groups, parts.apply, parts.policy)),
       lease_(std::make_shared<LeaderLease>(group, parts.groups, parts.clock, options.lease)),
@@ -117,7 +117,7 @@ void GroupDuties::OnLeaderChange(bool leads) {
   suppressions_.Forget();
   retries_.Reset();
   scheduler_.OnLeader(parts_.clock.Now());
-  if (!passive_) AbandonStale();
+  if (!IsPassive()) AbandonStale();
   RunScheduler();
 }
 
@@ -130,6 +130,7 @@ void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
     if (const auto* attempt = std::get_if<queue::AttemptRecorded>(&event)) recorded = attempt;
     const auto* ended = std::get_if<queue::RecipientFinal>(&event);
     if (ended != nullptr && recorded != nullptr) {
+      parts_.judge.fallbacks().OnRecorded(*recorded, ended->message.sender);
       parts_.paths->OnRecorded(*std::exchange(recorded, nullptr), ended->message.bytes);
     }
     const auto* released = std::get_if<queue::MessageReleased>(&event);
@@ -216,7 +217,7 @@ void GroupDuties::Tick() {
   if (!leads_) return;
   FollowHandOver();
   const absl::Duration now = parts_.clock.SinceBoot();
-  if (passive_ || !parts_.policy.known()) return;
+  if (IsPassive() || !parts_.policy.known()) return;
   if (now >= next_sweep_) {
     next_sweep_ = now + kSweepInterval;
     in_doubt_.Sweep(GroupReader(*rows_));
@@ -275,8 +276,9 @@ void GroupDuties::RunScheduler(bool all_due) {
   const bool other_pauses = std::exchange(pauses_, pauses) != pauses;
   const bool other_domains =
       std::exchange(hosted_domains_, policy->hosted_domains()) != policy->hosted_domains();
-  // A new primary ends all backoffs, as a new policy does. Adding a domain must not.
-  const uint64_t routing = policy->version() + policy->hosted_domains()->reroutes();
+  // A new primary or fallback ends all backoffs, as a new policy does. Adding a domain must not.
+  const uint64_t routing =
+      policy->version() + policy->hosted_domains()->reroutes() + policy->fallbacks_in_use();
   if (std::exchange(policy_version_, routing) != routing) {
     scheduler_.OnPolicy();
     parts_.runner.AbortBehind(group_);
@@ -421,7 +423,9 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
     const command::Recipient& row =
         view.row.envelope().recipients(static_cast<int>(recipient.recipient()));
     task->recipients.push_back({recipient.recipient(), RecipientOf(row), nullptr,
-                                recipient.rule() == RuleName(OutcomeRule::kAvoidedHost)});
+                                recipient.rule() == RuleName(OutcomeRule::kAvoidedHost),
+                                row.is_copy()});
+    if (task->recipients.size() == 1) task->last_rule = recipient.rule();
   }
   if (task->recipients.empty()) return nullptr;
   for (const queue::rows::BodyRefRow& body : view.row.bodies()) {
@@ -572,7 +576,7 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptVerdict& v
   }
   if (state_version_ < 2) FitFirstVersion(&made.outcome);
   if (state_version_ >= 3) StampKeepPeriods(view.row.envelope(), *policy, &made.outcome);
-  if (state_version_ >= 3) StampBounceClasses(report, &made.outcome);
+  if (state_version_ >= 3) StampBounceClasses(task, report, &made.outcome);
   if (state_version_ >= LevelOf(Feature::kStoredRules)) StampRules(verdict, &made.outcome);
   if (state_version_ >= 4) {
     const auto is_known = [this](const HostedDomain& domain, std::string_view address) {

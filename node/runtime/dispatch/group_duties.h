@@ -36,6 +36,7 @@
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/env/node_env.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/peers/peers.h"
@@ -197,9 +198,10 @@ class GroupDuties {
   void EndGrant(const queue::UnitKey& key, uint64_t attempt_id, queue::AttemptEnded::Kind kind,
                 std::string text);
   void LetNextSuspectIn(uint64_t attempt_id);
+  bool IsPassive() const { return passive_ || !parts_.health.has_compared_clock(); }
   // This node leads, and will for a while.
   bool MayAttempt() const {
-    return leads_ && !hand_over_ && !draining_ && !passive_ && parts_.policy.known();
+    return leads_ && !hand_over_ && !draining_ && !IsPassive() && parts_.policy.known();
   }
   // `task` was granted in this leadership: what other leaders did meanwhile it can't know.
   bool IsOurs(const AttemptTask& task) const { return leads_ && task.leadership == leadership_; }

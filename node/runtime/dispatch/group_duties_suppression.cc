@@ -82,7 +82,7 @@ void NoteRecentOutcomes(const AttemptTask& task, const AttemptReport& report, Re
     const std::string host =
         task.recent != nullptr && i < report.hosts.size() ? report.hosts[i].address : "";
     by_host[host].delivered += shows_acceptance && one.result() == command::RESULT_DELIVERED;
-    if (one.result() != command::RESULT_BOUNCED) continue;
+    if (one.result() != command::RESULT_BOUNCED || task.recipients[i].is_copy) continue;
     const bool is_repeat = task.recipients[i].was_refused_by_avoided_host;
     if (!one.suppression().destination().empty()) {
       by_host[host].unknown += !is_repeat;
@@ -123,7 +123,7 @@ void AddPendingRows(const AttemptTask& task, const AttemptReport& report, uint32
     const bool is_unknown = cause == command::PendingSuppression::UNKNOWN_RECIPIENT ||
                             cause == command::PendingSuppression::DOUBTFUL_RECIPIENT;
     const bool is_per_mailing = !is_unknown && cause != command::PendingSuppression::DELIVERED;
-    if (!cause || (is_per_mailing && origin.mailing.empty())) continue;
+    if (!cause || recipient.is_copy || (is_per_mailing && origin.mailing.empty())) continue;
     command::PendingSuppression& pending = *recorded.mutable_suppression();
     pending.set_cause(*cause);
     if (is_unknown && level >= LevelOf(Feature::kOptOuts)) {
@@ -161,10 +161,12 @@ void GroupDuties::StartAdmitted(const std::shared_ptr<AttemptTask>& task, const 
     ReportNotSent(task);
   } else if (!checked.ok()) {
     DeferUnchecked(task, checked);
-  } else if (failed_already.empty()) {
-    Launch(task);
-  } else {
+  } else if (!failed_already.empty()) {
     FailWithoutAttempt(task, failed_already);
+  } else if (const absl::Status routed = parts_.judge.fallbacks().Prepare(*task); !routed.ok()) {
+    DeferUnchecked(task, routed);
+  } else {
+    Launch(task);
   }
 }
 
@@ -188,14 +190,15 @@ absl::Status GroupDuties::CheckSuppressionTable(const queue::QueueId& id, Attemp
   if (task.stream == nullptr || parts_.send_check == nullptr) return absl::OkStatus();
   StreamAttempt& found = *task.stream;
   const StreamSettings* const stream = FindStream(task.policy->settings(), found.origin.stream);
-  const SuppressionRules rules{parts_.level.Has(Feature::kOptOuts), found.ignores_opt_outs,
-                               &task.policy->settings()};
+  SuppressionRules rules{parts_.level.Has(Feature::kOptOuts), found.ignores_opt_outs,
+                         &task.policy->settings()};
   std::optional<std::string> sender;
   if (parts_.level.Has(Feature::kSenderInLink)) {
     sender = CanonicalDomainOf(task.transaction.reverse_path);
   }
   absl::Status status;
   for (AttemptRecipient& one : task.recipients) {
+    rules.is_archive = one.is_copy;
     absl::StatusOr<SendCheck::Verdict> verdict =
         parts_.send_check->Check(found.origin, stream, id, one.recipient.mailbox, rules, sender);
     status.Update(verdict.status());

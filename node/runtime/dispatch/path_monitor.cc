@@ -147,6 +147,7 @@ void PathMonitor::ReviewInDoubt() {
 }
 
 void PathMonitor::OnSlow(const SlowAttempt& slow) {
+  if (parts_.on_slow) parts_.on_slow(slow);
   const AttemptTask& task = *slow.task;
   const smtp::Phase phase = slow.stage.phase;
   parts_.sources.NoteEndpoint(slow.stage.hop.endpoint.address);

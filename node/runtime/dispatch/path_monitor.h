@@ -55,6 +55,7 @@ class PathMonitor {
     RecentSuccesses& successes;
     std::function<void(GroupId, const std::set<std::string>& queue_ids)> retry;
     std::function<void(const AttemptTask&)> return_permits;
+    std::function<void(const SlowAttempt&)> on_slow = nullptr;
   };
   explicit PathMonitor(const Parts& parts) : parts_(parts), pause_store_(parts) {}
 

@@ -54,10 +54,13 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
   runner_ = std::make_unique<AttemptRunner>(
       AttemptRunnerOptions{options.hostname, options.attempts, &parts.own_hosts, &logins_},
       std::move(edges), parts.store, *intents, parts.clock);
+  fallbacks_ = std::make_unique<RouteFallbacks>(
+      RouteFallbacks::Parts{parts_, *runner_, logins_, outbound_, successes_});
   MakePathMonitor();
   MakeOutageService();
-  judge_ = std::make_unique<AttemptJudge>(AttemptJudge::Parts{
-      parts_, shares_.next_hops(), successes_, *sources_, *paths_, outbound_, outages_.get()});
+  judge_ = std::make_unique<AttemptJudge>(
+      AttemptJudge::Parts{parts_, shares_.next_hops(), successes_, *sources_, *paths_, outbound_,
+                          *fallbacks_, outages_.get()});
   if (parts.tables != nullptr)
     send_check_ = std::make_unique<SendCheck>(*parts.tables, parts.clock);
   MakeDuties(rng);
@@ -101,7 +104,8 @@ void QueueGroups::MakePathMonitor() {
   paths_ = std::make_unique<PathMonitor>(PathMonitor::Parts{
       parts_, *runner_, *sources_, outbound_, shares_.permits(), shares_.next_hops(), successes_,
       [this](GroupId group, const auto& ids) { duties_[Place(group)]->ProposeRetry(ids); },
-      [this](const AttemptTask& task) { duties_[Place(task.group)]->ReturnPermits(task); }});
+      [this](const AttemptTask& task) { duties_[Place(task.group)]->ReturnPermits(task); },
+      [this](const SlowAttempt& slow) { fallbacks_->OnSlow(slow); }});
 }
 
 void QueueGroups::MakeOutageService() {
@@ -184,6 +188,7 @@ void QueueGroups::AddDuties() {
   duties.AddTicked("ip_pools", apply, *pools_, Pools::kTickInterval);
   duties.AddTicked("delivery_paths", apply, *paths_, PathMonitor::kTickInterval);
   duties.AddTicked("pause_trials", apply, judge_->trials());
+  duties.AddTicked("route_fallbacks", apply, *fallbacks_, RouteFallbacks::kTickInterval);
   PauseStore::AddCollector(parts_);
   if (outages_ != nullptr) duties.AddTicked("outages", apply, *outages_);
   if (send_check_ != nullptr) duties.AddTicked("suppression_checks", apply, *send_check_);

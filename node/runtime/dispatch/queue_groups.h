@@ -55,6 +55,8 @@
 
 namespace holdfast::node {
 
+class RouteFallbacks;
+
 class OutageStatus;
 class Pools;
 class TableStore;
@@ -166,6 +168,7 @@ class QueueGroups final : public IntentRecorder {
   std::unique_ptr<SourceEntry> sources_;
   std::unique_ptr<IntentRecorder> watch_;
   std::unique_ptr<AttemptRunner> runner_;
+  std::unique_ptr<RouteFallbacks> fallbacks_;
   std::unique_ptr<PathMonitor> paths_;
   std::unique_ptr<OutageService> outages_;
   std::unique_ptr<AttemptJudge> judge_;

@@ -6,6 +6,7 @@
 
 #include "node/outbound/bounce/bounce_class.h"
 #include "queue/state/feedback.h"
+#include "queue/state/mailings.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/esmtp_params.h"
 
@@ -44,16 +45,30 @@ void SetOriginalRecipients(const command::Envelope& envelope, MailEvent& event) 
     if (recipient.orcpt().empty()) continue;
     const auto original = smtp::ParseOriginalRecipient(recipient.orcpt(), /*smtputf8=*/true);
     if (!original || smtp::EqualsIgnoreCase(original->address, recipient.address())) continue;
-    while (event.original_recipients_size() < envelope.recipients_size())
+    while (event.original_recipients_size() < std::max(event.recipients_size(), i + 1))
       event.add_original_recipients();
     event.set_original_recipients(i, original->address);
   }
 }
 
+void SetRules(const command::AppliedRules& rules, MailEvent& event) {
+  for (const std::string& name : rules.names()) {
+    if (std::count(event.rules().begin(), event.rules().end(), name) == 0) event.add_rules(name);
+  }
+  event.set_original_sender(rules.original_sender());
+  for (const command::AppliedRules::Redirect& one : rules.redirects()) {
+    admin::Redirect& redirect = *event.add_redirects();
+    redirect.set_from(one.from());
+    redirect.set_to(one.to());
+  }
+}
+
 void SetEnvelope(const command::Envelope& envelope, MailEvent& event) {
   for (const command::Recipient& recipient : envelope.recipients()) {
-    event.add_recipients(recipient.address());
+    *(recipient.is_copy() ? event.add_archive_copies() : event.add_recipients()) =
+        recipient.address();
   }
+  if (envelope.has_rules()) SetRules(envelope.rules(), event);
   SetOriginalRecipients(envelope, event);
   if (envelope.has_redelivery()) event.set_redelivery_of(envelope.redelivery().source().queue_id());
   event.set_client(envelope.client());
@@ -121,7 +136,12 @@ class Maker {
     event.set_bytes(accepted.message.bytes);
     const command::Enqueue* const enqueue = FindEnqueue(event.queue_id(), command_);
     if (enqueue != nullptr) return SetEnvelope(enqueue->envelope(), event);
-    // The command that expands a mailing has no envelopes.
+    // The command that expands a mailing has no envelopes. One is made only if rules apply.
+    const command::ExpandBatch& expand = command_.mailing().expand();
+    if (const int i = expanded_++;
+        i < expand.recipients_size() &&
+        (expand.envelope().has_rules() || expand.recipients(i).has_rules()))
+      return SetEnvelope(queue::ExpandedMessage(command_.mailing(), i).envelope(), event);
     if (const queue::MessageLabels* const labels = accepted.message.labels.get()) {
       event.add_recipients(labels->only_recipient);
       event.set_from_address(labels->from_address);
@@ -130,7 +150,7 @@ class Maker {
   }
   void operator()(const queue::RecipientFinal& final) {
     const std::string_view type = queue::RecipientEndName(final.end);
-    MailEvent& event = Begin(type, final.message, final.at);
+    MailEvent& event = Begin(type, final.message, final.at, final.address);
     event.add_recipients(final.address);
     event.set_destination(final.destination);
     SetReply(final.reply, event);
@@ -143,7 +163,7 @@ class Maker {
     event.set_bounce_class(why.data(), why.size());
   }
   void operator()(const queue::RecipientDeferred& deferred) {
-    MailEvent& event = Begin("deferred", deferred.message, deferred.at);
+    MailEvent& event = Begin("deferred", deferred.message, deferred.at, deferred.address);
     event.add_recipients(deferred.address);
     event.set_destination(deferred.destination);
     SetReply(deferred.reply, event);
@@ -174,7 +194,7 @@ class Maker {
                                 absl::FromUnixMicros(feedback.stamped_us())));
   }
   void operator()(const queue::DeadLetterEvent& letter) {
-    MailEvent& event = Begin(letter.type, letter.message, letter.at);
+    MailEvent& event = Begin(letter.type, letter.message, letter.at, letter.address);
     if (!letter.address.empty()) event.add_recipients(letter.address);
     event.set_destination(letter.destination);
     event.set_text(letter.text);
@@ -183,7 +203,8 @@ class Maker {
   void operator()(const Other&) {}
 
  private:
-  MailEvent& Begin(std::string_view type, const queue::MessageFacts& message, absl::Time at) {
+  MailEvent& Begin(std::string_view type, const queue::MessageFacts& message, absl::Time at,
+                   std::string_view recipient = {}) {
     if (count_ == out_.size()) out_.emplace_back();
     MailEvent& event = *out_[count_++].mutable_event();
     event.Clear();
@@ -191,9 +212,12 @@ class Maker {
     event.mutable_queue_id()->assign(message.queue_id.text());
     event.set_sender(message.sender);
     event.set_message_id(message.message_id);
+    SetTime(at, event.mutable_time());
+    // The sender's application would take the result of a copy for that of its own recipient.
+    if (message.labels && std::ranges::count(message.labels->archive_copies, recipient) > 0)
+      return event;
     if (!message.user.empty()) event.set_user(message.user);
     if (message.labels != nullptr) SetLabels(*message.labels, event);
-    SetTime(at, event.mutable_time());
     return event;
   }
   // The timestamp of an operator's command, or else the message's acceptance time.
@@ -206,6 +230,7 @@ class Maker {
   const command::Command& command_;
   std::vector<history::LoggedEvent>& out_;
   size_t count_ = 0;
+  int expanded_ = 0;
 };
 
 }  // namespace

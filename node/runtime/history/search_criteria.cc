@@ -178,12 +178,15 @@ bool SearchCriteria::IsAddress(const Address& wanted, std::string_view address) 
 }
 
 bool SearchCriteria::IsSender(const Address& wanted, const admin::MailEvent& event) const {
-  return IsAddress(wanted, SenderOf(event)) || IsAddress(wanted, event.from_address());
+  return IsAddress(wanted, SenderOf(event)) || IsAddress(wanted, event.from_address()) ||
+         IsAddress(wanted, event.original_sender());
 }
 
 bool SearchCriteria::IsRecipient(const Address& wanted,
                                  const admin::TracedRecipient& recipient) const {
-  return IsAddress(wanted, recipient.address()) || IsAddress(wanted, recipient.original());
+  return IsAddress(wanted, recipient.address()) || IsAddress(wanted, recipient.original()) ||
+         std::ranges::any_of(recipient.redirected_from(),
+                             [&](const std::string& one) { return IsAddress(wanted, one); });
 }
 
 bool SearchCriteria::HasWords(std::string_view queue_id, const Events& events) const {
@@ -199,11 +202,12 @@ bool SearchCriteria::HasWords(std::string_view queue_id, const Events& events) c
     if (!IsArrival(event.type())) continue;
     for (const std::string* field :
          {&event.sender(), &event.from_address(), &event.subject(), &event.message_id(),
-          &event.user(), &event.client(), &event.client_name()}) {
+          &event.user(), &event.client(), &event.client_name(), &event.original_sender()}) {
       add(*field);
     }
     std::ranges::for_each(event.recipients(), add);
     std::ranges::for_each(event.original_recipients(), add);
+    std::ranges::for_each(event.redirects(), add, &admin::Redirect::from);
   }
   text = FoldCase(std::move(text));
   return std::ranges::all_of(words_, [&text](const Fragment& word) { return word.IsIn(text); });

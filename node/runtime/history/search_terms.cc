@@ -219,6 +219,7 @@ std::vector<Term> TermsOf(const admin::MailEvent& event) {
     terms.reserve(static_cast<size_t>(event.recipients_size()) + kOtherTermsMax);
     Add(TermKind::kFrom, SenderOf(event), terms);
     if (event.from_address() != event.sender()) Add(TermKind::kFrom, event.from_address(), terms);
+    Add(TermKind::kFrom, event.original_sender(), terms);
     Add(TermKind::kUser, event.user(), terms);
     Add(TermKind::kClient, event.client(), terms);
     Add(TermKind::kClient, event.policy_client(), terms);
@@ -236,6 +237,10 @@ std::vector<Term> TermsOf(const admin::MailEvent& event) {
     for (const std::string& to : event.original_recipients()) {
       if (!to.empty()) terms.push_back({TermKind::kTo, AddressText(to)});
     }
+    for (const std::string& to : event.archive_copies())
+      terms.push_back({TermKind::kTo, AddressText(to)});
+    for (const admin::Redirect& one : event.redirects())
+      terms.push_back({TermKind::kTo, AddressText(one.from())});
     std::rotate(terms.begin(), terms.begin() + others, terms.end());
     AddWiderTerms(terms);
     terms.push_back({TermKind::kAny, ""});

@@ -24,6 +24,9 @@ class RecipientStates {
           recipient.set_original(event.original_recipients(i));
         if (IsRejection(type)) Set(event, recipient);
       }
+      for (const std::string& copy : event.archive_copies()) Find(copy, /*any_case=*/false);
+      for (const admin::Redirect& one : event.redirects())
+        Find(one.to(), /*any_case=*/true).add_redirected_from(one.from());
     } else if (!event.recipients().empty() &&
                (IsFinal(type) || (type == "deferred" && !event.late()))) {
       Set(event, Find(event.recipients(0), event.late()));

@@ -28,6 +28,16 @@ smtp::ListenTls TlsOf(ListenerTls tls) {
   return smtp::ListenTls::kNone;
 }
 
+std::vector<smtp::IpNetwork> IpNetworksOf(const std::vector<Network>& networks) {
+  std::vector<smtp::IpNetwork> all;
+  for (const Network& network : networks) {
+    const std::optional<smtp::IpNetwork> parsed = smtp::IpNetwork::Parse(network.ToString());
+    HOLDFAST_CHECK(parsed.has_value()) << network.ToString();
+    all.push_back(*parsed);
+  }
+  return all;
+}
+
 }  // namespace
 
 smtp::ListenerOptions ListenerOptionsOf(const NodeSettings& settings) {
@@ -39,11 +49,9 @@ smtp::ListenerOptions ListenerOptionsOf(const NodeSettings& settings) {
                   listener.ignore_trusted_networks};
     port.disabled_auth_mechanisms = listener.disabled_auth_mechanisms;
     port.tls = TlsOf(listener.tls);
-    for (const Network& network : listener.proxy_from) {
-      const std::optional<smtp::IpNetwork> parsed = smtp::IpNetwork::Parse(network.ToString());
-      HOLDFAST_CHECK(parsed.has_value()) << network.ToString();
-      port.proxy_from.push_back(*parsed);
-    }
+    port.allows_legacy_tls = listener.allows_legacy_tls;
+    port.proxy_from = IpNetworksOf(listener.proxy_from);
+    port.plaintext_auth_from = IpNetworksOf(listener.plaintext_auth_from);
     options.ports.push_back(port);
   }
   const SessionSettings& sessions = settings.sessions;

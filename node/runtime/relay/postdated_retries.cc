@@ -31,7 +31,7 @@ class PostdatedRetries {
     if (std::exchange(last_pass_, now) > now + GuardedClock::kStepMax) unread_.clear();
     for (uint32_t number = 1; number <= env_.queue_groups; ++number) {
       const GroupId group(number);
-      if (env_.groups.LeaderOf(group).here && env_.health.MayStamp().ok()) {
+      if (env_.groups.LeaderOf(group).here && env_.health.MayExpire()) {
         Step(pass, group, now);
       } else {
         unread_.erase(group);

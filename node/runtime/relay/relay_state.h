@@ -35,6 +35,7 @@ struct RelayState {
         health(leaders, settings.storage.disk_reserve_bytes),
         admission(health, records, settings.hostname) {
     health.SetStoreOnly(settings.store_only);
+    health.local_accounts().AddHost(settings.hostname);
     hosted_hooks.SetQuota(&outages);
     hosted_hooks.AddStateSource(&outages);
   }

@@ -134,6 +134,7 @@ void GroupSalvage::ExportMessage(const ReplayedQueue& queue, const queue::QueueI
   const command::Envelope& envelope = mail.envelope();
   if (envelope.recipients().empty()) return;
   if (envelope.has_variables()) {
+    if (envelope.recipients(0).is_copy()) return;
     command::MailingRecipient recipient;
     recipient.set_address(envelope.recipients(0).address());
     recipient.set_variables(envelope.variables());

@@ -178,6 +178,11 @@ void ProviderAuthGate::Leave(const RouteSettings& route, const LoginPass& pass, 
   for (Waiting& one : waiting) Enter(one.route, std::move(one.done));
 }
 
+void ProviderAuthGate::Reopen(const RouteSettings& route) {
+  MutexLock lock(mutex_);
+  if (FindRefused(route) != nullptr) Open(LoginName(route), &logins_[LoginName(route)]);
+}
+
 bool ProviderAuthGate::HasUpdates(const LoginSettings& settings, uint64_t version) const {
   if (settings.oauth) return tokens_->HasUpdates(settings, version);
   const absl::StatusOr<LoginSecret> found = Read(settings.password_secret);

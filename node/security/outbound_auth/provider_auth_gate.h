@@ -80,6 +80,9 @@ class ProviderAuthGate {
   void Leave(const RouteSettings& route, const LoginPass& pass, LoginEnd end,
              std::string_view answer);
 
+  // Ends the pause of the route's login, which may work again.
+  void Reopen(const RouteSettings& route);
+
   // Call often. Checks whether the secrets of rejected logins have changed.
   static constexpr absl::Duration kTickInterval = absl::Milliseconds(250);
   void Tick();

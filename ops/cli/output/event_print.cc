@@ -2,6 +2,8 @@
 
 #include <google/protobuf/util/time_util.h>
 
+#include <fmt/ranges.h>
+#include <set>
 #include "base/text.h"
 #include "ops/cli/output/table_print.h"
 
@@ -48,6 +50,12 @@ void AddEnvelope(const admin::MailEvent& event, Line& line) {
 
 void AddAcceptance(const admin::MailEvent& event, Line& line) {
   AddEnvelope(event, line);
+  line.Add("rules", format("{}", fmt::join(event.rules(), ", ")));
+  line.Add("original sender", event.original_sender());
+  std::set<std::string> redirected;
+  for (const admin::Redirect& one : event.redirects()) redirected.insert(one.from());
+  line.Add("redirected from", format("{}", fmt::join(redirected, ", ")));
+  line.Add("copy to", format("{}", fmt::join(event.archive_copies(), ", ")));
   line.Add("redelivery of", event.redelivery_of());
   if (!event.about().empty()) line.Add("DSN for", event.about());
   line.Add("client", event.client());

@@ -1,0 +1,91 @@
+// node/config/mail_rules.h
+// The policy's `rules`, and what they do to a message. proto/config.proto describes each field.
+//
+//   const MatchingRules rules(policy, {.client = address, .user = user}, sender);
+//   rules.ForMessage();  rules.ForRecipient(recipient);
+//
+// Threads:  values and pure functions.
+// Lifetime: the policy outlives MatchingRules and its results.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "node/config/access_settings.h"
+#include "node/config/settings.h"
+#include "smtp/mime/header_edits.h"
+
+namespace holdfast::node {
+
+struct RuleList : AccessList {
+  bool matches_others = true;
+
+  bool Matches(const std::vector<std::string>& keys) const {
+    return Find(keys).value_or(matches_others);
+  }
+};
+
+struct MailRule {
+  std::string name;
+  int line = 0;
+  RuleList clients;
+  RuleList users;  // "" stands for a client that has not authenticated.
+  RuleList senders;
+  RuleList recipients;
+  std::optional<std::string> rejection;  // The text of the reply.
+  // In the next two, an empty local part stands for the original one.
+  std::optional<smtp::Path> sender;
+  std::vector<smtp::Path> redirects;
+  std::vector<smtp::Path> copies;
+  smtp::HeaderEdits header;
+  bool hides_client = false;
+};
+
+struct MailRules {
+  std::vector<MailRule> all;
+};
+
+struct RuleClient {
+  std::optional<smtp::IpAddress> address = std::nullopt;  // Absent for an operator's mailing.
+  std::string_view user = {};
+  // The cluster has written the mail. Rules that name clients or users, reject or copy are ignored.
+  bool is_cluster = false;
+};
+
+// In both, `rules` are those that have an effect.
+struct MessageActions {
+  std::vector<const MailRule*> rules;
+  std::optional<smtp::Path> sender;  // For MAIL FROM.
+  smtp::HeaderEdits header;
+  bool hides_client = false;
+};
+struct RecipientActions {
+  std::vector<const MailRule*> rules;
+  std::optional<std::string> rejection;
+  std::vector<smtp::Path> redirects;
+  std::vector<smtp::Path> copies;
+};
+
+// The rules that match a client and a sender.
+class MatchingRules {
+ public:
+  MatchingRules(const PolicySettings& policy, const RuleClient& client, smtp::Path sender);
+
+  bool empty() const { return matching_.empty(); }
+  MessageActions ForMessage() const;
+  RecipientActions ForRecipient(const smtp::Path& recipient) const;
+
+ private:
+  const PolicySettings* policy_;
+  smtp::Path sender_;
+  bool is_cluster_;
+  std::vector<const MailRule*> matching_;
+};
+
+std::vector<std::string> NamesOf(const std::vector<const MailRule*>& rules);
+// An address that was validated before. Any other text gives the null path.
+smtp::Path MailboxPath(std::string_view address);
+
+}  // namespace holdfast::node

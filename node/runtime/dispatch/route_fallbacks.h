@@ -1,0 +1,80 @@
+// node/runtime/dispatch/route_fallbacks.h
+// RouteFallbacks switches a route to its fallback, and back. The switch is a pause record
+// (FallbackScope() in pauses.h), which PolicySnapshot::RouteFor() follows on every node.
+//
+// It begins ten seconds after a failure of the first next hop, unless some node delivers there
+// meanwhile. One node then tests the first next hop each minute: with a probe if no session could
+// be established, and otherwise with a message. A shorter first retry interval shortens both times.
+//
+// Threads:  owned by the apply context.
+// Lifetime: everything in Parts outlives it. Stop the apply context and the io threads before
+//           destroying it.
+// Limits:   a route by MX records switches for each destination, for at most 200 at a time.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+
+#include "node/outbound/delivery/attempt_runner.h"
+#include "node/outbound/reputation/attempt_facts.h"
+#include "node/outbound/reputation/pause_store.h"
+#include "node/outbound/reputation/recent_successes.h"
+#include "node/runtime/dispatch/outbound_monitor.h"
+#include "queue/state/events.h"
+
+namespace holdfast::node {
+
+// Whether the failure shows that the route's next hop takes no mail from us now.
+bool CallsForFallback(const smtp::RecipientOutcome& failure, const RouteSettings& route);
+
+class RouteFallbacks {
+ public:
+  struct Parts : NodeEnv {
+    AttemptRunner& runner;
+    ProviderAuthGate& logins;
+    const OutboundMonitor& outbound;
+    RecentSuccesses& successes;
+  };
+  explicit RouteFallbacks(const Parts& parts) : parts_(parts), pause_store_(parts) {}
+
+  // Just before an attempt. It may direct the task to the first next hop, as a trial. An error says
+  // why this mail must not take the fallback.
+  absl::Status Prepare(AttemptTask& task);
+  // For every attempt of this node.
+  void Observe(const AttemptTask& task, AttemptFacts* facts);
+  void OnSlow(const SlowAttempt& slow);
+  // For the attempts of all nodes.
+  void OnRecorded(const queue::AttemptRecorded& attempt, const std::string& sender);
+
+  static constexpr absl::Duration kTickInterval = absl::Milliseconds(250);
+  void Tick();
+
+ private:
+  struct Suspicion {
+    PausedMail scope;
+    PauseTest test;
+    std::string reason;
+    std::string outbound_name;
+    absl::Time since;
+  };
+
+  // Returns the time until the switch; nullopt if there can be none.
+  std::optional<absl::Duration> Suspect(const AttemptTask& task, const RouteSettings& route,
+                                        const std::string& why, bool needs_message);
+  // Returns whether the suspicion is over.
+  bool Advance(const PolicySnapshot& policy, const Suspicion& suspicion);
+  bool IsPaused(const PolicySnapshot& policy, const RouteSettings& fallback) const;
+  bool ClaimTrial(Pause record, std::function<void(bool)> done);
+  void Review(const PolicySnapshot& policy, const Pause& record);
+
+  const Parts parts_;
+  PauseStore pause_store_;
+  // These are by record name.
+  std::map<std::string, Suspicion> suspicions_;
+  std::map<std::string, PauseTest> in_force_;
+  std::set<std::string> working_;  // A test has passed, and the end is not written yet.
+  absl::Duration next_claim_;
+};
+
+}  // namespace holdfast::node

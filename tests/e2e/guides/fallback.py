@@ -1,0 +1,149 @@
+"""Follows "Two providers" of docs/guides/rules.md on three nodes. FIRST_RETRY=5m gives the default timing."""
+
+import base64
+import contextlib
+import itertools
+import os
+import shlex
+import sys
+import tempfile
+import time
+
+import bulk_world
+import cases
+import certs
+import guide
+import harness
+import scripted_smtp
+from cases import expect, expect_equal
+
+PAGE = harness.ROOT / "docs/guides/rules.md"
+NUMBERS = itertools.count()
+
+
+class Providers:
+    def __init__(self, stack):
+        certificate, key = certs.self_signed(stack.enter_context(tempfile.TemporaryDirectory()))
+        self.first, self.second = (stack.enter_context(scripted_smtp.Host(
+            tls=certs.server_context(certificate, key), keywords=("AUTH PLAIN",))) for _ in range(2))
+        self.world = stack.enter_context(bulk_world.World(
+            nodes=3, retry_waits=(os.environ.get("FIRST_RETRY", "3s"),), environment={"SSL_CERT_FILE": str(certificate)}))
+        self.node = self.world.node
+        for name in ("first", "second"):
+            self.node.cli("secret", "set", name, input_text=f"{name}-password")
+        route = guide.block(PAGE, "fallback {").replace("[smtp.first.example]:587", self.first.hop)
+        self.node.apply_policy(routes={"outside.test": f"[127.0.0.1]:{self.world.sink.port}"}, policy_extra=(
+            self.node.options.policy_extra + route.replace("[smtp.second.example]:587", self.second.hop)))
+        self.wait(lambda: len({node.status()["policy_version"] for node in self.world.nodes}) == 1, "the policy")
+        self.world.cluster.wait_spread()
+
+    def wait(self, condition, what, poll=0.1):
+        return cases.wait_until(condition, 120, lambda: f"{what}:\n{self.node.log_tail(15)}", poll=poll)
+
+    def send(self, count=6, name="r", domain="far.example"):
+        sent = [f"{name}{next(NUMBERS)}@{domain}" for _ in range(count)]
+        for recipient, node in zip(sent, itertools.cycle(self.world.nodes)):
+            with self.world.smtp(None, node, bulk_world.TRUSTED) as client:
+                client.sendmail("app@outside.test", [recipient], b"Subject: x\r\n\r\nx\r\n")
+        return sent
+
+    def arrive(self, host, sent):
+        began = time.monotonic()
+        self.wait(lambda: set(sent) <= set(host.delivered()), f"{sent} at {host.hop}")
+        return time.monotonic() - began
+
+    def actions(self):
+        return [action for node in self.world.nodes for action in node.cli_json("action", "list")["actions"]
+                if action["kind"] == "fallback"]
+
+    def expect_return(self, needs_mail=False):
+        began = time.monotonic()
+        self.first.answers = {}
+        self.wait(lambda: self.send(int(needs_mail)) is None or not self.actions(), "the return", poll=0.5)
+        self.arrive(self.first, self.send())
+        harness.wait_empty(self.world.nodes)
+        delivered = self.first.delivered() + self.second.delivered()
+        expect_equal(len(delivered), len(set(delivered)), "messages, without duplicates")
+        return time.monotonic() - began
+
+
+def a_refused_recipient_stays_with_the_first(two):
+    expect("fallback: " in two.node.cli("route", "test", "example.net").stdout, "the fallback is tested")
+    two.first.answers = {"RCPT": lambda session: "550 5.1.1 No such user" if "gone" in session.last["RCPT"] else None}
+    two.send(3, "gone")
+    two.world.wait_for("app@outside.test", 3)
+    expect(not two.second.said("MAIL") and not two.actions(), two.second.heard)
+
+
+def an_unreachable_provider(two):
+    two.first.close()
+    seconds = two.arrive(two.second, two.send())
+    expect_equal({base64.b64decode(line.split()[2]) for line in two.second.said("AUTH")}, {b"\0apikey\0second-password"},
+                 "the fallback's login")
+    two.wait(lambda: "fallback_in_use" in two.node.cli("--output", "json", "overview", check=False).stdout, "the problem")
+    two.wait(lambda: "action_began" in two.node.cli("events", "--since", "1h", "--types", "action_began").stdout, "events")
+    two.node.cli(*shlex.split(two.actions()[0]["command"])[1:])
+    two.wait(lambda: not two.actions(), "its command ends it")
+    two.arrive(two.second, two.send())
+    two.first.open()
+    return f"fallback after {seconds:.0f} s, back after {two.expect_return():.0f} s"
+
+
+def a_refusing_provider(two, verb, reply):
+    two.first.answers = {verb: reply}
+    two.first.close()
+    two.first.open()
+    seconds = two.arrive(two.second, two.send())
+    connections = two.first.connections
+    two.wait(lambda: two.arrive(two.second, two.send(1)) and two.first.connections > connections, "a test", poll=0.5)
+    expect(two.actions(), "a failed test has ended the fallback")
+    back = two.expect_return(needs_mail=verb not in ("AUTH", "GREETING"))
+    return f"fallback after {seconds:.0f} s, back after {back:.0f} s"
+
+
+def an_unanswered_dot_and_paused_mail_wait_for_the_first(two):
+    two.first.answers = {"DOT": scripted_smtp.HANG_UP}
+    doubtful = two.send(1)
+    two.wait(lambda: any("event=outcome_unknown" in node.log_text() for node in two.world.nodes), "it is in doubt")
+    two.first.close()
+    two.arrive(two.second, two.send())
+    two.wait(lambda: any("may have the message already" in node.log_text() for node in two.world.nodes), "it waits")
+    two.node.cli("destination", "pause", "--next-hop", two.first.hop, "--for", "1h", "--reason", "test")
+    two.wait(lambda: all("paused" in node.cli("explain", "far.example").stdout for node in two.world.nodes), "the pause")
+    paused = two.send()
+    two.first.answers = {}
+    two.first.open()
+    two.node.cli("destination", "resume", "--next-hop", two.first.hop)
+    two.arrive(two.first, doubtful + paused)
+    two.expect_return()
+
+
+def a_primary_has_a_second_host(two):
+    with scripted_smtp.Host() as first, scripted_smtp.Host() as second:
+        command = guide.block(PAGE, "hosted add").replace("[mail1.customer.example]", first.hop)
+        two.node.cli(*shlex.split(command.replace("[mail2.customer.example]", second.hop))[1:])
+        two.wait(lambda: all("hosted domain" in node.cli("explain", "customer.example").stdout for node in two.world.nodes),
+                 "the domain is hosted")
+        first.close()
+        two.arrive(second, two.send(domain="customer.example"))
+        first.open()
+        two.wait(lambda: not two.actions(), "the return", poll=0.5)
+        two.arrive(first, two.send(domain="customer.example"))
+
+
+def main():
+    counter = cases.from_arguments(__doc__)
+    with contextlib.ExitStack() as stack:
+        two = Providers(stack)
+        for case in (a_refused_recipient_stays_with_the_first, an_unreachable_provider,
+                     an_unanswered_dot_and_paused_mail_wait_for_the_first, a_primary_has_a_second_host):
+            counter.run(case.__name__.replace("_", " "), case, two)
+        for verb, reply in (("AUTH", "535 5.7.8 Authentication failed"), ("MAIL", "550 5.7.1 Account suspended"),
+                            ("DOT", "550 5.4.5 Daily user sending limit exceeded")):
+            counter.run(f"a provider that answers {verb} with {reply}", a_refusing_provider, two, verb, reply)
+        counter.run_long("a provider that is silent", a_refusing_provider, two, "GREETING", scripted_smtp.SILENCE)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
