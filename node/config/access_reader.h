@@ -1,5 +1,5 @@
 // node/config/access_reader.h
-// Reads the policy's `inbound_checks`, and the fields that `rules` share. Private to this directory.
+// Reads the policy's `inbound_checks`, and fields that `rules` share. Private to this directory.
 // Threads: thread-compatible.
 #pragma once
 

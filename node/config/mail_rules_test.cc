@@ -67,9 +67,8 @@ TEST(MailRulesTest, AMistakeIsRefusedWithItsLine) {
       {R"(recipients: "c@d.example" redirect_to: "c@d.example")", "redirect loop"},
       {R"(recipients: "a@two.example" redirect_to: "b@one.example")", "redirect loop"}};
   for (const auto& [rule, problem] : mistakes) {
-    const auto read = ReadAtLevel(format(R"(
-        rules {{ name: "a" recipients: "one.example" redirect_to: "a@two.example" }} rules {{ name: "b" {} }})",
-                                         rule));
+    const char* first = R"(name: "a" recipients: "one.example" redirect_to: "a@two.example")";
+    const auto read = ReadAtLevel(format("\nrules {{ {} }} rules {{ name: 'b' {} }}", first, rule));
     ASSERT_FALSE(read.problems.empty()) << rule;
     EXPECT_THAT(read.problems[0].text, testing::HasSubstr(problem));
     EXPECT_EQ(read.problems[0].line, 2);

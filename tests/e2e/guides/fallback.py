@@ -27,7 +27,8 @@ class Providers:
         self.first, self.second = (stack.enter_context(scripted_smtp.Host(
             tls=certs.server_context(certificate, key), keywords=("AUTH PLAIN",))) for _ in range(2))
         self.world = stack.enter_context(bulk_world.World(
-            nodes=3, retry_waits=(os.environ.get("FIRST_RETRY", "3s"),), environment={"SSL_CERT_FILE": str(certificate)}))
+            nodes=3, retry_waits=(os.environ.get("FIRST_RETRY", "3s"),),
+            environment={"SSL_CERT_FILE": str(certificate)}))
         self.node = self.world.node
         for name in ("first", "second"):
             self.node.cli("secret", "set", name, input_text=f"{name}-password")
@@ -39,6 +40,9 @@ class Providers:
 
     def wait(self, condition, what, poll=0.1):
         return cases.wait_until(condition, 120, lambda: f"{what}:\n{self.node.log_tail(15)}", poll=poll)
+
+    def wait_explained(self, domain, text):
+        self.wait(lambda: all(text in node.cli("explain", domain).stdout for node in self.world.nodes), text)
 
     def send(self, count=6, name="r", domain="far.example"):
         sent = [f"{name}{next(NUMBERS)}@{domain}" for _ in range(count)]
@@ -78,10 +82,11 @@ def a_refused_recipient_stays_with_the_first(two):
 def an_unreachable_provider(two):
     two.first.close()
     seconds = two.arrive(two.second, two.send())
-    expect_equal({base64.b64decode(line.split()[2]) for line in two.second.said("AUTH")}, {b"\0apikey\0second-password"},
-                 "the fallback's login")
-    two.wait(lambda: "fallback_in_use" in two.node.cli("--output", "json", "overview", check=False).stdout, "the problem")
-    two.wait(lambda: "action_began" in two.node.cli("events", "--since", "1h", "--types", "action_began").stdout, "events")
+    expect_equal({base64.b64decode(line.split()[2]) for line in two.second.said("AUTH")},
+                 {b"\0apikey\0second-password"}, "the fallback's login")
+    two.wait(lambda: "fallback_in_use" in two.node.cli("--output", "json", "overview", check=False).stdout, "it shows")
+    two.wait(lambda: "action_began" in two.node.cli("events", "--since", "1h", "--types", "action_began").stdout,
+             "the announcement")
     two.node.cli(*shlex.split(two.actions()[0]["command"])[1:])
     two.wait(lambda: not two.actions(), "its command ends it")
     two.arrive(two.second, two.send())
@@ -109,10 +114,11 @@ def an_unanswered_dot_and_paused_mail_wait_for_the_first(two):
     two.arrive(two.second, two.send())
     two.wait(lambda: any("may have the message already" in node.log_text() for node in two.world.nodes), "it waits")
     two.node.cli("destination", "pause", "--next-hop", two.first.hop, "--for", "1h", "--reason", "test")
-    two.wait(lambda: all("paused" in node.cli("explain", "far.example").stdout for node in two.world.nodes), "the pause")
+    two.wait_explained("far.example", "the pause")
     paused = two.send()
     two.first.answers = {}
     two.first.open()
+    two.wait(lambda: not two.actions(), "the return", poll=0.5)
     two.node.cli("destination", "resume", "--next-hop", two.first.hop)
     two.arrive(two.first, doubtful + paused)
     two.expect_return()
@@ -122,8 +128,7 @@ def a_primary_has_a_second_host(two):
     with scripted_smtp.Host() as first, scripted_smtp.Host() as second:
         command = guide.block(PAGE, "hosted add").replace("[mail1.customer.example]", first.hop)
         two.node.cli(*shlex.split(command.replace("[mail2.customer.example]", second.hop))[1:])
-        two.wait(lambda: all("hosted domain" in node.cli("explain", "customer.example").stdout for node in two.world.nodes),
-                 "the domain is hosted")
+        two.wait_explained("customer.example", "hosted domain")
         first.close()
         two.arrive(second, two.send(domain="customer.example"))
         first.open()

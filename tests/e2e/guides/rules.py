@@ -23,10 +23,12 @@ from cases import expect, expect_equal, wait_until
 
 PAGE = harness.ROOT / "docs/guides/rules.md"
 PRINTER, STAGING, STRANGER = "127.0.0.20", "127.0.0.130", "127.0.0.99"
-RELAY, QA, JOURNAL, POSTMASTER = "relay@shop.example", "qa@shop.example", "journal@archive.example", "operator@outside.test"
+RELAY, QA = "relay@shop.example", "qa@shop.example"
+JOURNAL, POSTMASTER = "journal@archive.example", "operator@outside.test"
 COMMON = (f'trusted_networks: ["{PRINTER}", "{STAGING}", "127.0.0.1"] relay_domains {{ domain: "in.example" }}\n'
           'root_to_postmaster: true dead_letters { digest_delay: "0s" digest_interval: "1s" }\n')
-REST = b"Date: Thu, 31 Dec 2026 10:00:00 +0000\r\nMessage-ID: <scan@printer>\r\nsubject:\t odd \r\n  fold\r\n\r\nX-Mailer: x\r\n"
+REST = (b"Date: Thu, 31 Dec 2026 10:00:00 +0000\r\nMessage-ID: <scan@printer>\r\n"
+        b"subject:\t odd \r\n  fold\r\n\r\nX-Mailer: x\r\n")
 OLD_PORT = harness.free_port()
 
 
@@ -119,7 +121,8 @@ def staging_reaches_no_customer(world):
         expect_traced(world, "--to", address, "Two@customer.example")
     world.add_user("intranet")
     refused = send(world, TRUSTED, SENDER, ["one@customer.example", "desk@shop.example"], user="intranet")
-    expect_equal(refused, {"one@customer.example": (550, b"5.7.1 Only internal recipients (rule internal-only)")}, "RCPT")
+    expect_equal(refused, {"one@customer.example": (550, b"5.7.1 Only internal recipients (rule internal-only)")},
+                 "RCPT")
     drain(world)
     expect(not world.arrived("one@customer.example"), "a customer got mail")
 
@@ -150,9 +153,10 @@ def a_failed_copy_is_a_dead_letter_and_no_bounce(world):
 
 
 def links_in_copies_do_not_unsubscribe_the_recipient(world):
-    stream = f'streams {{ name: "bulk" kind: BULK unsubscribe_url: "{world.url()}/u" }}\n'
+    stream = f'streams {{ name: "bulk" kind: BULK unsubscribe_url: "{world.url()}" }}\n'
     world.set_policy(COMMON + stream + 'rules { name: "r" recipients: "moved@" redirect_to: "new@far.example" }\n'
-                     'rules { name: "c" copy_to: "links@far.example" } rules { name: "x" recipients: "no@" reject: true }')
+                     'rules { name: "c" copy_to: "links@far.example" }\n'
+                     'rules { name: "x" recipients: "no@" reject: true }')
     rows = mailings.list_of(["moved@far.example", "stays@far.example"])
     refused = world.node.cli(*mailings.arguments(world, rows + "no@far.example\n", "x"), check=False)
     expect(refused.returncode != 0 and "rule x" in refused.stdout + refused.stderr, refused)
@@ -167,8 +171,8 @@ def links_in_copies_do_not_unsubscribe_the_recipient(world):
     world.set_policy(COMMON + stream + 'rules { name: "c" copy_to: "links@far.example" }')
     second = mailings.send(world, rows + "new@far.example\n", "second")["mailing"]["id"]
     wait_until(lambda: mailings.status(world.node, second)["counts"]["waiting"] == 0, SECONDS, "the mailing ends")
-    expect_equal([len(world.arrived(f"{name}@far.example")) for name in ("moved", "stays", "new", "links")], [1, 2, 1, 5],
-                 "messages")
+    expect_equal([len(world.arrived(f"{name}@far.example")) for name in ("moved", "stays", "new", "links")],
+                 [1, 2, 1, 5], "messages")
     expect_traced(world, "--to", "moved@far.example", "new@far.example")
 
 
@@ -181,7 +185,7 @@ def mail_and_dsns_for_local_accounts_reach_the_postmaster(world):
 
 
 def reports_pass_a_provider_that_refuses_the_null_sender(world):
-    answers = {"MAIL": lambda session: "501 Invalid MAIL FROM address provided" if "<>" in session.last["MAIL"] else None,
+    answers = {"MAIL": lambda session: "501 Invalid MAIL FROM address" if "<>" in session.last["MAIL"] else None,
                "RCPT": lambda session: "550 5.1.1 No such user" if "gone" in session.last["RCPT"] else None}
     with scripted_smtp.Host(answers=answers) as provider:
         world.node.apply_policy(routes={"*": provider.hop})
@@ -198,7 +202,7 @@ def one_address_has_its_own_route(world):
         world.node.cli("destination", "pause", "shop.example", "--for", "1h", "--reason", "test")
         send(world, TRUSTED, SENDER, ["Tickets@shop.example", "anna@shop.example"])
         explained = world.node.cli("explain", "tickets@shop.example").stdout
-        expect(str(helpdesk.port) in explained and "paused" in explained and not helpdesk.taken, explained)
+        expect(str(helpdesk.port) in explained and "the pause" in explained and not helpdesk.taken, explained)
         world.node.cli("destination", "resume", "shop.example")
         drain(world)
         expect_equal((helpdesk.delivered(), list(world.wait_for("anna@shop.example")[0].recipients)),
