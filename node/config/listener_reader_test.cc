@@ -22,6 +22,12 @@ TEST(ListenerReaderTest, MechanismsAreDisabledByNameInAnyCase) {
                                    "SCRAM-SHA-256-PLUS, SCRAM-SHA-256, PLAIN, LOGIN"));
 }
 
+TEST(ListenerReaderTest, PlaintextAuthIsOnlyForNamedNetworks) {
+  EXPECT_TRUE(ReadOneListener("plaintext_auth_from: ['10.0.0.0/8', '::1']").ok());
+  for (const char* wide : {"'0.0.0.0/0'", "'::/0'", "['0.0.0.0/1', '128.0.0.0/1']", "'printer'"})
+    EXPECT_FALSE(ReadOneListener(format("plaintext_auth_from: {}", wide)).ok()) << wide;
+}
+
 TEST(ListenerReaderTest, IgnoringTrustedNetworksExcludesTrustedAndNeedsTls) {
   EXPECT_FALSE(ReadOneListener("").settings.listeners[0].ignore_trusted_networks);
   const auto result = ReadOneListener("roles: SUBMISSION ignore_trusted_networks: true");

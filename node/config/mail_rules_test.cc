@@ -59,7 +59,7 @@ TEST(MailRulesTest, AMistakeIsRefusedWithItsLine) {
       {R"(reject: true copy_to: "a@b.example")", "use two rules"},
       {R"(rewrite_sender: "A <a@b.example>")", "not a valid address"},
       {R"(copy_to: "@b.example")", "not a valid address"},
-      {R"(add_headers: "X-A: 1\r\nBcc: x")", "control character"},
+      {R"(add_headers: "X-A: 1\r\nBcc: x")", "only printable"},
       {R"(add_headers: "X-A")", "one header field"},
       {R"(add_headers: "x-holdfast-stream: a")", "cannot be added"},
       {R"(remove_headers: "Content-*")", "cannot be removed"},

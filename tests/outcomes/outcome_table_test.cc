@@ -230,7 +230,10 @@ class JudgingNode {
       {env_, runner_, sources_, outbound_, permits_, next_hops_, successes_, {}, {}}};
   OutageStatus status_{policy_, env_.registry};
   OutageService outages_{{env_, tables_.store, status_, {}}, permits_, next_hops_};
-  AttemptJudge judge_{{env_, next_hops_, successes_, sources_, paths_, outbound_, &outages_}};
+  ProviderAuthGate logins_{clock_, nullptr, nullptr};
+  RouteFallbacks fallbacks_{{env_, runner_, logins_, outbound_, successes_}};
+  AttemptJudge judge_{
+      {env_, next_hops_, successes_, sources_, paths_, outbound_, fallbacks_, &outages_}};
 };
 
 // The cause is given, so that the table does not depend on the built-in phrases.

@@ -53,15 +53,18 @@ bool CallsForFallback(const smtp::RecipientOutcome& failure, const RouteSettings
     case kRelaying:
       return meaning.certain && route.pattern == "*";
     case kSize:
-    case kSender:
-    case kSenderDomain:
-    case kSpf:
+    case kContent:
     case kNoSuchRecipient:
     case kGreylisting:
       return false;
     default:
-      return failure.phase == smtp::Phase::kMail;
+      break;
   }
+  if (failure.phase == smtp::Phase::kMail)
+    return !meaning.certain || meaning.scope != smtp::ReplyScope::kSender;
+  if (failure.phase == smtp::Phase::kRcpt || route.pattern != "*" || route.lmtp) return false;
+  // A provider does not have the recipient's mailbox, so it speaks of ours.
+  return is_temporary || (route.login && meaning.scope == smtp::ReplyScope::kMailbox);
 }
 
 bool RouteFallbacks::IsPaused(const PolicySnapshot& policy, const RouteSettings& fallback) const {
