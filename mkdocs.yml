@@ -74,6 +74,7 @@ nav:
       - Command-line conventions: guides/command-line.md
       - Troubleshooting: troubleshooting.md
       - Clusters: guides/cluster.md
+      - Change a cluster: guides/change-cluster.md
       - Clusters across sites: guides/multiple-sites.md
       - Web console: guides/console.md
       - Remote administration: guides/remote-administration.md

@@ -1,7 +1,5 @@
 #include "ops/cli/cli.h"
 
-#include <fmt/ranges.h>
-
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
@@ -11,13 +9,13 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/common/version.h"
-#include "node/config/config_values.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/help_format.h"
 #include "ops/cli/kept.h"
 #include "ops/cli/mailing.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
+#include "ops/cli/suggestions.h"
 #include "ops/cli/vocabulary.h"
 
 namespace holdfast::cli {
@@ -55,35 +53,6 @@ void AddGlobalOptions(CLI::App& app, GlobalOptions& options) {
       ->capture_default_str();
 }
 
-// The error for `word` after `path`, the words that lead to `command`. An empty `word` is missing.
-std::string UnknownCommandText(const CLI::App& command, const std::string& path,
-                               const std::string& word) {
-  std::vector<std::string> names;
-  for (const CLI::App* verb : command.get_subcommands([](const CLI::App*) { return true; })) {
-    names.push_back(verb->get_name());
-  }
-  if (word.empty()) return format("{} requires a command: {}", path, fmt::join(names, ", "));
-  const std::string problem = format("{} has no command `{}`", path, Shown(word, 40));
-  if (const std::optional<std::string> nearest = node::NearestName(word, names)) {
-    return format("{}; did you mean `{}`?", problem, *nearest);
-  }
-  return names.empty() ? problem
-                       : format("{}; its commands are {}", problem, fmt::join(names, ", "));
-}
-
-// CLI11 only says that a subcommand is missing, also when one is misspelt. Empty: none is missing.
-std::string MissingVerb(const CLI::App& app) {
-  const CLI::App* command = &app;
-  std::string path = "holdfast";
-  while (!command->get_subcommands().empty()) {
-    command = command->get_subcommands().front();
-    path += ' ' + command->get_name();
-  }
-  if (command->get_subcommands([](const CLI::App*) { return true; }).empty()) return "";
-  const std::vector<std::string> unknown = app.remaining(true);
-  return UnknownCommandText(*command, path, unknown.empty() ? "" : unknown.front());
-}
-
 void AddVersion(CLI::App& app, Session& session) {
   CLI::App* const version = app.add_subcommand("version", "Show the version of this program");
   version->footer(
@@ -109,7 +78,7 @@ void AddHelp(CLI::App& app, Session& session) {
     for (const std::string& word : *words) {
       const std::vector<CLI::App*> found = command->get_subcommands(
           [&word](const CLI::App* below) { return below->check_name(word); });
-      if (found.empty()) throw CLI::ValidationError(UnknownCommandText(*command, path, word));
+      if (found.empty()) throw CLI::ValidationError(UnknownCommandText(*command, word));
       path += ' ' + found.front()->get_name();
       command = found.front();
     }
@@ -143,7 +112,8 @@ void AddVerbs(CLI::App& app, Session& session) {
   add("policy and senders", {AddPolicy, AddUser, AddAuth, AddSecret, AddDkim, AddDomain});
   add("a backup MX", {AddHosted, AddRecipients, AddKept});
   add("bulk mail", {AddMailing, AddSuppression, AddWebhook});
-  add("the cluster", {AddCluster, AddNode, AddCert, AddAdmin, AddTls, AddAcme, AddBackup});
+  add("the cluster", {AddClusterApply, AddClusterExport, AddCluster, AddNode, AddCert, AddAdmin,
+                      AddTls, AddAcme, AddBackup});
   add("this program", {AddContext, AddVersion, AddHelp});
 }
 
@@ -163,7 +133,8 @@ void DefineCommands(CLI::App& app, Session& session) {
       "  holdfast queue list --destination example.com --output json\n"
       "  holdfast policy apply policy.textproto --reason \"new smarthost\"\n"
       "  holdfast cert ca --out ca\n"
-      "Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 the node cannot be reached.");
+      "Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 the node cannot be reached,\n"
+      "4 a difference, with `apply --dry-run` and `policy diff --exit-code`.");
   app.set_version_flag("--version", node::kVersion);
   AddGlobalOptions(app, session.options());
   AddVerbs(app, session);
@@ -193,13 +164,15 @@ int RunCli(const std::vector<std::string>& arguments, const Streams& streams) {
     app.parse(std::move(reversed));
     // May find more that is wrong with the arguments.
     return session.Run(app.count("--socket") + app.count("--context") > 0);
-  } catch (const CLI::RequiredError& error) {
-    if (const std::string problem = MissingVerb(app); !problem.empty()) {
+  } catch (const CLI::ParseError& error) {
+    // CLI11 only says that something is missing or surplus, also when it is misspelt.
+    const bool may_be_misspelt = error.get_name() == "RequiredError" ||
+                                 (error.get_exit_code() != 0 && app.remaining_size(true) > 0);
+    if (const std::string problem = UnknownWordText(app, arguments);
+        may_be_misspelt && !problem.empty()) {
       streams.err << problem << "\nRun with --help for more information.\n";
       return kUsage;
     }
-    return app.exit(error, streams.out, streams.err) == 0 ? kDone : kUsage;
-  } catch (const CLI::ParseError& error) {
     return app.exit(error, streams.out, streams.err) == 0 ? kDone : kUsage;
   } catch (const std::bad_alloc&) {
     session.Fail("out of memory; split the input, or use a machine with more memory");

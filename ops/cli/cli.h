@@ -3,7 +3,8 @@
 // (but for `cert`, which works on files alone). main.cc hands it the process' arguments and
 // streams; tests hand it their own.
 //
-// Exit codes: 0 done; 1 refused or failed; 2 wrong usage; 3 the node cannot be reached.
+// Exit codes: 0 done; 1 refused or failed; 2 wrong usage; 3 the node cannot be reached; 4 a
+// comparison has found a difference.
 // Threads: one. Limits: --timeout for the whole command.
 #pragma once
 
@@ -19,7 +20,7 @@ class App;
 
 namespace holdfast::cli {
 
-enum ExitCode { kDone = 0, kFailed = 1, kUsage = 2, kUnreachable = 3 };
+enum ExitCode { kDone = 0, kFailed = 1, kUsage = 2, kUnreachable = 3, kDifferent = 4 };
 
 struct Streams {
   std::istream& in;

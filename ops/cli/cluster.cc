@@ -414,6 +414,7 @@ void AddCluster(CLI::App& app, Session& session) {
   CLI::App* const cluster =
       app.add_subcommand("cluster", "Inspect the cluster and manage its members");
   cluster->require_subcommand(1);
+  cluster->footer("Examples:\n  holdfast cluster status\n  holdfast cluster restart");
   AddClusterStatus(*cluster, session);
   AddTransfer(*cluster, session);
   AddRollingRestarts(*cluster, session);
@@ -431,6 +432,9 @@ void AddNode(CLI::App& app, Session& session) {
   CLI::App* const node =
       app.add_subcommand("node", "List, drain, undrain, restart or rebuild nodes");
   node->require_subcommand(1);
+  node->footer(
+      "`holdfast cluster` adds, replaces and removes nodes.\n"
+      "Examples:\n  holdfast node list\n  holdfast node restart");
   AddNodeList(*node, session);
   AddDrain(*node, session);
   AddUndrain(*node, session);

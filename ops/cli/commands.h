@@ -21,6 +21,8 @@ void AddRollingRestarts(CLI::App& cluster, Session& session);
 void AddStats(CLI::App& app, Session& session);
 void AddOverview(CLI::App& app, Session& session);
 void AddCluster(CLI::App& app, Session& session);
+void AddClusterApply(CLI::App& app, Session& session);
+void AddClusterExport(CLI::App& app, Session& session);
 void AddRaiseLevel(CLI::App& cluster, Session& session);
 void AddScrub(CLI::App& cluster, Session& session);
 void AddRecover(CLI::App& cluster, Session& session);
@@ -66,6 +68,13 @@ bool IsNodeFileOf(Session& session, const std::string& config, uint64_t node_id)
 
 // Prints the settings that the policy `before` has and `after` lacks.
 void NoteRemovedSettings(Session& session, std::string_view before, std::string_view after);
+
+// One a line, as compilers do, so that editors can jump there. `sort` precedes each text.
+void PrintProblems(const google::protobuf::RepeatedPtrField<admin::PolicyProblem>& problems,
+                   const std::string& file, std::string_view sort, Session& session);
+
+// Drops a byte order mark and trailing blank lines, but not blanks at the end of the value's line.
+std::string TrimSecret(std::string value);
 
 // 130 random bits, in letters and digits that cannot be confused.
 std::string NewPassword();

@@ -43,16 +43,6 @@ void AddPolicyProblems(const std::vector<Problem>& problems, Problems* out) {
   }
 }
 
-// One a line, as compilers do, so that editors can jump there.
-void PrintProblems(const Problems& problems, const std::string& file, std::string_view sort,
-                   Session& session) {
-  for (const admin::PolicyProblem& problem : problems) {
-    const std::string place =
-        problem.line() == 0 ? file : format("{}:{}:{}", file, problem.line(), problem.column());
-    session.err() << format("{}: {}{}\n", place, sort, Shown(problem.text()));
-  }
-}
-
 // Warnings are shown, too. False when there are mistakes.
 template <typename Response>
 bool NoProblems(const Response& response, const std::string& file, Session& session) {
@@ -137,10 +127,11 @@ void AddDiff(CLI::App* policy, Session& session) {
                    "version to compare with; default: the current one");
   verb->add_option("--to-version,--to", *to, "compare this version instead of a file")
       ->excludes(file_option);
+  verb->add_flag("--exit-code")->description("exit with 4 if there is a difference");
   verb->footer(
       "Examples:\n  holdfast policy diff policy.textproto\n  holdfast policy diff --from-version 3 "
       "--to-version 4");
-  session.OnRun(verb, [&session, file, from, to] {
+  session.OnRun(verb, [&session, file, from, to, verb] {
     if (file->empty() && *to == 0 && *from == 0) {
       throw CLI::ValidationError(
           "FILE", "specify a file, or versions with --from-version and --to-version");
@@ -155,7 +146,9 @@ void AddDiff(CLI::App* policy, Session& session) {
     }
     if (!session.Call(&Stub::PolicyDiff, request, &response)) return;
     if (session.json()) session.PrintJson(response);
-    if (!NoProblems(response, *file, session) || session.json()) return;
+    if (!NoProblems(response, *file, session)) return;
+    if (verb->count("--exit-code") > 0 && !response.diff().empty()) session.ReportDifference();
+    if (session.json()) return;
     session.out() << (response.diff().empty() ? "no difference\n" : response.diff());
   });
 }
@@ -437,6 +430,15 @@ void AddRollback(CLI::App* policy, Session& session) {
 }
 
 }  // namespace
+
+void PrintProblems(const Problems& problems, const std::string& file, std::string_view sort,
+                   Session& session) {
+  for (const admin::PolicyProblem& problem : problems) {
+    const std::string place =
+        problem.line() == 0 ? file : format("{}:{}:{}", file, problem.line(), problem.column());
+    session.err() << format("{}: {}{}\n", place, sort, Shown(problem.text()));
+  }
+}
 
 void NoteRemovedSettings(Session& session, std::string_view before, std::string_view after) {
   const std::optional<ConfigSettings> old_settings = PolicySettingsOf(before);

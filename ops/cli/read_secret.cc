@@ -4,6 +4,7 @@
 
 #include <iostream>
 
+#include "ops/cli/commands.h"
 #include "ops/cli/session.h"
 
 namespace holdfast::cli {
@@ -29,13 +30,15 @@ class HiddenTyping {
 
 }  // namespace
 
+std::string TrimSecret(std::string value) {
+  if (value.starts_with(kByteOrderMark)) value.erase(0, kByteOrderMark.size());
+  return value.substr(0, value.find_first_of("\r\n", value.find_last_not_of(" \t\r\n") + 1));
+}
+
 bool Session::ReadSecret(std::string_view prompt, std::string* value) {
   if (!from_terminal()) {
     if (!ReadBytes("-", value)) return false;
-    if (value->starts_with(kByteOrderMark)) value->erase(0, kByteOrderMark.size());
-    // Drops trailing blank lines, but not blanks at the end of the value's own line.
-    const size_t end = value->find_first_of("\r\n", value->find_last_not_of(" \t\r\n") + 1);
-    if (end != std::string::npos) value->erase(end);
+    *value = TrimSecret(*value);
     return true;
   }
   std::string again;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "ops/cli/apply/entry_checks.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
@@ -22,12 +23,11 @@ constexpr const char* kKeyFile = "/etc/holdfast/secrets.key";
 
 // "2027-11-30": the end of that day.
 void TakeExpiry(const std::string& text, admin::SecretSetRequest* request) {
-  absl::Time day;
-  std::string error;
-  if (!absl::ParseTime("%Y-%m-%d", text, &day, &error)) {
+  const std::optional<absl::Time> end = EndOfDay(text);
+  if (!end) {
     throw CLI::ValidationError("--expires", "expected a date such as 2027-11-30");
   }
-  request->mutable_expires()->set_seconds(absl::ToUnixSeconds(day + absl::Hours(24)) - 1);
+  request->mutable_expires()->set_seconds(absl::ToUnixSeconds(*end));
 }
 
 void AddSet(CLI::App* secret, Session& session) {

@@ -233,6 +233,8 @@ class Session {
   bool ReadSecret(std::string_view prompt, std::string* value);
   // "holdfast: text" on the error stream, and exit code 1.
   void Fail(std::string_view text);
+  // Exit code 4.
+  void ReportDifference() { exit_code_ = kDifferent; }
   // Whether `status` is OK; otherwise Fail() with its message.
   bool Check(const absl::Status& status) {
     if (!status.ok()) Fail(Message(status));

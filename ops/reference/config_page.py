@@ -1,4 +1,4 @@
-"""docs/reference/configuration.md, from the comments of proto/config.proto. Pure."""
+"""docs/reference/configuration.md, from the comments of proto/config.proto and cluster_file.proto. Pure."""
 
 from collections.abc import Iterator
 
@@ -6,7 +6,7 @@ from config_fields import Block, ConfigFields, Field
 from manual import COLUMNS
 from markdown_text import escape, link, page, prose, table
 
-FILES = (("Node file", "NodeConfig"), ("Policy", "Policy"))
+FILES = (("Node file", "NodeConfig"), ("Policy", "Policy"), ("Cluster file", "ClusterFile"))
 
 
 def _description(field: Field) -> str:
@@ -27,11 +27,15 @@ def _fields(block: Block, config: ConfigFields) -> Iterator[str]:
 
 
 def render(config: ConfigFields) -> str:
-    blocks = [f"Every field of the {link('Node file')} and the {link('Policy')}. "
+    blocks = [f"Every field of the {link('Node file')}, the {link('Policy')} and the {link('Cluster file')}. "
               "[Operating](../operating.md) explains how to check and apply changes.", *prose(config.conventions)]
+    shown = {root for _, root in FILES}
     for title, root in FILES:
         first, *others = config.reached_from(root)
         blocks += [f"## {title}", *_fields(first, config)]
         for block in others:
+            if block.name in shown:
+                continue
+            shown.add(block.name)
             blocks += [f"### {block.name}", *_fields(block, config)]
-    return page("Configuration reference", "proto/config.proto", blocks)
+    return page("Configuration reference", "proto/config.proto and proto/cluster_file.proto", blocks)

@@ -18,7 +18,8 @@ PROGRAMS = ("ops/cli/holdfast", "node/holdfastd")
 
 
 def configuration() -> str:
-    return config_page.render(config_fields.read((ROOT / "proto/config.proto").read_text()))
+    sources = [(ROOT / f"proto/{name}.proto").read_text() for name in ("config", "cluster_file")]
+    return config_page.render(config_fields.read("".join(sources)))
 
 
 def cli() -> str:

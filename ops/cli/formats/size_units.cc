@@ -15,21 +15,6 @@ bool IsQuoteMark(char c) { return c == '"' || c == '\''; }
 
 bool IsWordCharacter(char c) { return absl::ascii_isalnum(c) || c == '_' || c == '.'; }
 
-// The length of the comment, string, word or single character at the start of `text`.
-size_t TokenLength(std::string_view text) {
-  const char first = text.front();
-  if (first == '#') return std::min(text.find('\n'), text.size());
-  size_t end = 1;
-  if (IsQuoteMark(first)) {
-    while (end < text.size() && text[end] != first && text[end] != '\n') {
-      end += text[end] == '\\' ? 2 : 1;
-    }
-    return std::min(end + 1, text.size());
-  }
-  while (IsWordCharacter(first) && end < text.size() && IsWordCharacter(text[end])) ++end;
-  return end;
-}
-
 std::optional<uint64_t> SizeWithUnit(std::string_view token) {
   if (token.size() > 2 && IsQuoteMark(token.front()) && token.back() == token.front()) {
     token = token.substr(1, token.size() - 2);
@@ -50,6 +35,20 @@ std::optional<uint64_t> SizeWithUnit(std::string_view token) {
 }
 
 }  // namespace
+
+size_t TokenLength(std::string_view text) {
+  const char first = text.front();
+  if (first == '#') return std::min(text.find('\n'), text.size());
+  size_t end = 1;
+  if (IsQuoteMark(first)) {
+    while (end < text.size() && text[end] != first && text[end] != '\n') {
+      end += text[end] == '\\' ? 2 : 1;
+    }
+    return std::min(end + 1, text.size());
+  }
+  while (IsWordCharacter(first) && end < text.size() && IsWordCharacter(text[end])) ++end;
+  return end;
+}
 
 std::string ConvertSizeUnits(std::string_view policy) {
   std::string converted;

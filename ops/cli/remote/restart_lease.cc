@@ -36,7 +36,8 @@ absl::StatusOr<admin::RestartPlan> RestartLease::Acquire() {
   for (int renewals = 0; !answer.granted();) {
     if (answer.lock().expires_us() > expires_us && ++renewals == 2) {
       return MakeStatus(absl::StatusCode::kAlreadyExists,
-                        "{} is restarting nodes and holds the restart lock; wait for that to end",
+                        "{} is restarting nodes or applying a file, and holds the restart lock; "
+                        "wait for that to end",
                         answer.lock().actor());
     }
     expires_us = answer.lock().expires_us();

@@ -28,6 +28,8 @@ class RestartLease {
   // Returns the plan that an earlier run left. Waits for the lock of an interrupted run to expire.
   // kAlreadyExists: another run is renewing it.
   absl::StatusOr<admin::RestartPlan> Acquire();
+  // Like CheckHeld(), but asks the cluster.
+  absl::Status Renew() { return Renew(renewal_); }
   absl::Status SavePlan(const admin::RestartPlan& plan);
   // kAlreadyExists: the lock expired and another run took it.
   absl::Status CheckHeld() const;

@@ -103,6 +103,8 @@ def checks_of(node, text):
     """(name, function, arguments...) for each check of a block."""
     if "data_dir:" in text:
         yield "node file", node_file_is_accepted, text
+    elif text.endswith("complete: true\n"):
+        return  # A cluster file, which guides/change_cluster.py applies.
     elif has_field_of("Policy", text):
         yield "policy", policy_is_accepted, node, text
     elif has_field_of("NodeConfig", text):

@@ -1,0 +1,300 @@
+// `holdfast apply` and `holdfast export`: a cluster as one file. ops/cli/apply plans the changes.
+#include <fmt/ranges.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+#include <tuple>
+
+#include "base/clock.h"
+#include "base/text.h"
+#include "ops/cli/apply/apply_plan.h"
+#include "ops/cli/commands.h"
+#include "ops/cli/output/table_print.h"
+#include "ops/cli/output/where_text.h"
+#include "ops/cli/remote/remote_node.h"
+#include "ops/cli/remote/restart_lease.h"
+#include "ops/cli/session.h"
+#include "proto/accounts.grpc.pb.h"
+#include "proto/acme.grpc.pb.h"
+#include "proto/dkim.grpc.pb.h"
+#include "proto/maintenance.grpc.pb.h"
+#include "proto/secrets.grpc.pb.h"
+#include "proto/users.grpc.pb.h"
+#include "proto/webhook.grpc.pb.h"
+
+namespace holdfast::cli {
+namespace {
+
+// Accounts, ACME and some settings of webhooks need it.
+constexpr uint32_t kApplyLevel = 4;
+constexpr size_t kOmittedCharactersMax = 500;
+
+// One for each kind of ApplyStep::Request.
+constexpr std::tuple kApplyMethods = {
+    &admin::Admin::Stub::PolicyApply,      &admin::Secrets::Stub::SecretSet,
+    &admin::Secrets::Stub::SecretRemove,   &admin::Users::Stub::UserAdd,
+    &admin::Users::Stub::UserChange,       &admin::Users::Stub::UserPassword,
+    &admin::Users::Stub::UserRemove,       &admin::Dkim::Stub::DkimAdd,
+    &admin::Dkim::Stub::DkimRemove,        &admin::Acme::Stub::AcmeEnable,
+    &admin::Acme::Stub::AcmeDisable,       &admin::Webhooks::Stub::WebhookAdd,
+    &admin::Webhooks::Stub::WebhookUpdate, &admin::Webhooks::Stub::WebhookChange,
+    &admin::Accounts::Stub::AccountAdd,    &admin::Accounts::Stub::AccountChange,
+    &admin::Accounts::Stub::AccountRemove};
+static_assert(std::tuple_size_v<decltype(kApplyMethods)> ==
+              std::variant_size_v<ApplyStep::Request>);
+
+bool ReadMembership(Session& session, ClusterState* state) {
+  if (!session.Call(&admin::Admin::Stub::ClusterStatus, {}, &state->cluster)) return false;
+  if (state->cluster.feature_level() == 0) {
+    session.Fail("the node is starting and does not know the cluster's state yet; try again");
+    return false;
+  }
+  if (const std::string missing = MissingMajority(state->cluster); !missing.empty()) {
+    session.err() << format("note: this node's view may be out of date: {}\n", Shown(missing));
+  }
+  return true;
+}
+
+bool ReadClusterObjects(Session& session, ClusterState* state) {
+  session.RenewDefaultTimeout();
+  return session.Call(&admin::Admin::Stub::PolicyShow, {}, &state->policy) &&
+         session.Call(&admin::Secrets::Stub::SecretList, {}, &state->secrets) &&
+         session.Call(&admin::Users::Stub::UserList, {}, &state->users) &&
+         session.Call(&admin::Dkim::Stub::DkimList, {}, &state->dkim) &&
+         session.Call(&admin::Acme::Stub::AcmeStatus, {}, &state->acme) &&
+         session.Call(&admin::Webhooks::Stub::WebhookList, {}, &state->webhooks) &&
+         session.Call(&admin::Accounts::Stub::AccountList, {}, &state->accounts);
+}
+
+absl::StatusOr<std::string> ReadReferencedSecret(const std::filesystem::path& cluster_file,
+                                                 const config::SecretReference& reference) {
+  if (reference.has_env()) {
+    if (const char* const value = std::getenv(reference.env().c_str())) return TrimSecret(value);
+    return MakeStatus(absl::StatusCode::kNotFound, "the variable {} is not set", reference.env());
+  }
+  const std::string path = cluster_file.parent_path() / reference.file();
+  const node::FileText file = node::ReadWholeFile(path);
+  if (file.problems.empty()) return TrimSecret(file.text);
+  return absl::NotFoundError(file.problems.front().ToString(path));
+}
+
+// The lease calls from its own thread too, so each call has a copy of the connected session.
+RestartLease::Send LockCallsOf(const Session& session) {
+  return [session](const auto& request) -> absl::StatusOr<admin::RestartLockResponse> {
+    Session own = session;
+    own.RenewDefaultTimeout();
+    admin::RestartLockResponse response;
+    const grpc::Status status = own.Ask(&admin::Maintenance::Stub::RestartLock, request, &response);
+    HOLDFAST_RETURN_IF_ERROR(Annotate(FromGrpc(status), "cannot take the restart lock"));
+    return response;
+  };
+}
+
+struct ApplyArguments {
+  std::string file;
+  bool dry_run = false;
+  ApplyOptions options;
+};
+
+// Methods that return false have printed why.
+class ApplyRun {
+ public:
+  ApplyRun(Session& session, const ApplyArguments& arguments)
+      : session_(session), arguments_(arguments) {}
+
+  void Run() {
+    const bool done = ReadAndApply();
+    if (session_.json()) session_.PrintJson(report_);
+    if (!done) return;
+    const bool differs = report_.changed() || !report_.membership_commands().empty();
+    if (arguments_.dry_run && differs) session_.ReportDifference();
+    if (!session_.json()) PrintSummary();
+  }
+
+ private:
+  bool ReadAndApply() {
+    std::string bytes;
+    if (!session_.ReadBytes(arguments_.file, &bytes)) return false;
+    const ClusterFile file(bytes);
+    ClusterState state;
+    if (!IsValid(file.problems()) || !ReadMembership(session_, &state)) return false;
+    if (state.cluster.feature_level() < kApplyLevel) {
+      session_.Fail(
+          format("apply needs feature level {}: holdfast cluster raise-level", kApplyLevel));
+      return false;
+    }
+    RestartLease lease(LockCallsOf(session_));
+    if (!arguments_.dry_run && !session_.Check(lease.Acquire().status())) return false;
+    admin::PolicyDiffResponse diff;
+    if (!ReadClusterObjects(session_, &state) || !ComparePolicy(file, &diff)) return false;
+    ApplyPlan plan = PlanApply(file, state, diff, arguments_.options);
+    if (!IsValid(plan.problems)) return false;
+    for (const std::string& one : plan.omitted) report_.add_omitted(one);
+    for (const std::string& one : plan.membership_commands) report_.add_membership_commands(one);
+    for (ApplyStep& step : plan.steps) {
+      if (!arguments_.dry_run && !(session_.Check(lease.Renew()) && Execute(step))) {
+        step.place.text = format("stopped at `{}`, after {}; run the command again to continue",
+                                 step.place.text, ChangeCount());
+        PrintProblem(step.place);
+        return false;
+      }
+      report_.set_changed(true);
+      *report_.add_changes() = step.change;
+      if (session_.json()) continue;
+      session_.out() << step.place.text << std::endl;
+      for (const auto& line : step.change.details()) session_.out() << "  " << Shown(line) << '\n';
+    }
+    return true;
+  }
+
+  bool ComparePolicy(const ClusterFile& file, admin::PolicyDiffResponse* diff) {
+    if (!file.content().has_policy()) return true;
+    admin::PolicyDiffRequest request;
+    request.set_policy_text(file.policy_in_place());
+    if (!session_.Call(&admin::Admin::Stub::PolicyDiff, request, diff)) return false;
+    PrintProblems(diff->warnings(), arguments_.file, "warning: ", session_);
+    return true;
+  }
+
+  void PrintProblem(const node::ConfigProblem& problem) {
+    const std::string line = Shown(problem.ToString(arguments_.file));
+    report_.add_problems(line);
+    session_.err() << line << '\n';
+  }
+
+  bool IsValid(std::vector<node::ConfigProblem> problems) {
+    if (problems.empty()) return true;
+    std::ranges::stable_sort(problems, {}, &node::ConfigProblem::line);
+    for (const node::ConfigProblem& problem : problems) PrintProblem(problem);
+    session_.Fail(format("{}; nothing was changed", CountOf(problems.size(), "error")));
+    return false;
+  }
+
+  bool Execute(ApplyStep& step) {
+    session_.RenewDefaultTimeout();
+    return std::apply([&](auto... method) { return (CallIfItsMethod(method, step) && ...); },
+                      kApplyMethods);
+  }
+
+  template <typename Service, typename Request, typename Response>
+  bool CallIfItsMethod(Session::Method<Service, Request, Response> method, ApplyStep& step) {
+    const Request* const request = std::get_if<Request>(&step.request);
+    if (request == nullptr) return true;
+    Response response;
+    return session_.Call(method, *request, &response) && Finish(response, step);
+  }
+
+  bool Finish(const google::protobuf::Message&, ApplyStep&) { return true; }
+
+  bool Finish(const admin::PolicyApplyResponse& response, ApplyStep&) {
+    for (const admin::PolicyProblem& problem : response.problems()) session_.Fail(problem.text());
+    return response.problems().empty();
+  }
+
+  bool Finish(const admin::UserAddResponse& response, ApplyStep& step) {
+    for (const std::string& text : response.warnings()) step.change.add_details("note: " + text);
+    return true;
+  }
+
+  bool Finish(const admin::DkimAddResponse& response, ApplyStep& step) {
+    for (const admin::DkimRecord& record : response.key().records()) {
+      step.change.add_details(
+          format("publish: {}. IN {} {}", record.name(), record.type(), record.zone_value()));
+    }
+    return true;
+  }
+
+  // While ACME is off, the API hides the shared names, so no plan can know them.
+  bool Finish(admin::AcmeStatusResponse response, ApplyStep& step) {
+    const auto* const enable = std::get_if<admin::AcmeEnableRequest>(&step.request);
+    if (enable == nullptr) return true;
+    for (const std::string& text : response.warnings()) step.change.add_details("note: " + text);
+    admin::AcmeDisableRequest surplus;
+    surplus.set_reason(enable->reason());
+    for (const admin::AcmeName& one : response.names()) {
+      if (one.node_id() == 0 && std::ranges::count(enable->names(), one.name()) == 0) {
+        surplus.add_names(one.name());
+      }
+    }
+    return surplus.names().empty() ||
+           session_.Call(&admin::Acme::Stub::AcmeDisable, surplus, &response);
+  }
+
+  std::string ChangeCount() const {
+    return CountOf(static_cast<uint64_t>(report_.changes_size()), "change");
+  }
+
+  void PrintSummary() {
+    if (report_.changed()) {
+      session_.out() << ChangeCount() << (arguments_.dry_run ? " would be made\n" : " made\n");
+      if (!arguments_.dry_run) session_.TellWhere();
+    } else if (report_.membership_commands().empty()) {
+      session_.out() << "no difference\n";
+    }
+    if (!report_.membership_commands().empty()) {
+      session_.out() << format("the membership differs; to change it, run:\n  {}\n",
+                               fmt::join(report_.membership_commands(), "\n  "));
+    }
+    if (report_.omitted().empty()) return;
+    session_.err() << "note: not in the file, and kept without --prune: "
+                   << Shown(format("{}", fmt::join(report_.omitted(), ", ")), kOmittedCharactersMax)
+                   << '\n';
+  }
+
+  Session& session_;
+  const ApplyArguments& arguments_;
+  admin::ApplyReport report_;
+};
+
+}  // namespace
+
+void AddClusterApply(CLI::App& app, Session& session) {
+  CLI::App* const verb = app.add_subcommand("apply", "Make the cluster match a cluster file");
+  const auto arguments = std::make_shared<ApplyArguments>();
+  ApplyOptions& options = arguments->options;
+  verb->add_option("FILE", arguments->file, "see `holdfast export`; - for standard input")
+      ->required();
+  verb->add_flag("--dry-run", arguments->dry_run,
+                 "only print the difference, and exit with 4 if there is one");
+  verb->add_flag("--prune", options.prune,
+                 "remove what the file omits; it must end with `complete: true`");
+  verb->add_flag(
+      "--set-secrets", options.set_secrets,
+      "also set the passwords and secrets of existing objects, which cannot be compared");
+  verb->add_flag("--force", options.force,
+                 "accept an empty or incomplete file, an empty policy, and the removal of signing "
+                 "DKIM keys or of the last operator");
+  verb->add_option("--reason", options.reason, "recorded in the audit log");
+  verb->footer(
+      "The file has the policy, secrets, users, DKIM domains, ACME, webhooks and administrators.\n"
+      "It is checked before the first change. Changes of membership are printed as commands.\n"
+      "If the command is interrupted, run it again.\n"
+      "Examples:\n"
+      "  holdfast apply cluster.textproto --dry-run\n"
+      "  holdfast apply cluster.textproto --prune --reason \"ticket 4711\"");
+  session.OnRun(verb, [&session, arguments] {
+    arguments->options.now = SystemClock().Now();
+    arguments->options.read_secret = std::bind_front(ReadReferencedSecret, arguments->file);
+    ApplyRun(session, *arguments).Run();
+  });
+}
+
+void AddClusterExport(CLI::App& app, Session& session) {
+  CLI::App* const verb =
+      app.add_subcommand("export", "Print the cluster file for `holdfast apply`");
+  verb->footer(
+      "It has no passwords, keys or tables; `holdfast backup` saves those.\n"
+      "Examples:\n  holdfast export > cluster.textproto");
+  session.OnRun(verb, [&session] {
+    ClusterState state;
+    if (!ReadMembership(session, &state) || !ReadClusterObjects(session, &state)) return;
+    admin::ExportReport report;
+    report.set_text(ClusterFileText(EntriesOf(state), state.policy.policy_text()));
+    if (session.json()) return session.PrintJson(report);
+    if (!(session.out() << report.text() << std::flush)) session.Fail("cannot write the output");
+  });
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,465 @@
+#include "ops/cli/apply/apply_plan.h"
+
+#include <absl/strings/str_split.h>
+#include <fmt/ranges.h>
+#include <google/protobuf/text_format.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "base/ascii.h"
+#include "base/text.h"
+#include "node/config/stream_settings.h"
+#include "ops/cli/apply/entry_checks.h"
+#include "ops/cli/formats/config_settings.h"
+
+namespace holdfast::cli {
+namespace {
+
+using Details = std::vector<std::string>;
+
+// Entries by their first field.
+template <typename Item>
+class ByName {
+ public:
+  explicit ByName(const google::protobuf::RepeatedPtrField<Item>& all) {
+    for (const Item& one : all) {
+      items_[Item::GetReflection()->GetString(one, Item::descriptor()->field(0))] = &one;
+    }
+  }
+  bool Has(const std::string& name) const { return items_.contains(name); }
+  // An empty entry if there is none.
+  const Item& operator[](const std::string& name) const {
+    return Has(name) ? *items_.at(name) : Item::default_instance();
+  }
+
+ private:
+  std::map<std::string, const Item*> items_;
+};
+
+// Lists are sets, and an absent field equals an empty one.
+std::string FieldText(const google::protobuf::Message& entry,
+                      const google::protobuf::FieldDescriptor* field) {
+  google::protobuf::TextFormat::Printer printer;
+  printer.SetUseUtf8StringEscaping(true);
+  std::set<std::string> values;
+  const bool is_list = field->is_repeated();
+  for (int i = 0; i < (is_list ? entry.GetReflection()->FieldSize(entry, field) : 1); ++i) {
+    std::string text;
+    printer.PrintFieldValueToString(entry, field, is_list ? i : -1, &text);
+    if (text != "\"\"" && text != "0") values.insert(text);
+  }
+  return values.empty() ? "(none)" : format("{}", fmt::join(values, ", "));
+}
+
+// Skips references to secrets, and the first field: the name, or ACME's `accept_terms`.
+Details Differences(const google::protobuf::Message& have, const google::protobuf::Message& want) {
+  Details lines;
+  for (int i = 1; i < want.GetDescriptor()->field_count(); ++i) {
+    const auto* const field = want.GetDescriptor()->field(i);
+    if (field->message_type() != nullptr) continue;
+    const std::string before = FieldText(have, field);
+    const std::string after = FieldText(want, field);
+    if (before == after) continue;
+    // A webhook's URL may contain a token, and certificates are long.
+    const bool is_hidden = field->name() == "url" || field->name() == "authority";
+    lines.push_back(is_hidden ? format("{}: (new value)", field->name())
+                              : format("{}: {} -> {}", field->name(), before, after));
+  }
+  return lines;
+}
+
+bool IsGiven(const config::SecretReference& reference) {
+  return reference.has_file() || reference.has_env();
+}
+
+// The name in the policy reader's complaint about a missing secret; empty for other problems.
+std::string MissingSecretIn(std::string_view problem) {
+  constexpr std::string_view kStart = "there is no secret `";
+  if (!problem.starts_with(kStart)) return "";
+  problem.remove_prefix(kStart.size());
+  return std::string(problem.substr(0, problem.find('`')));
+}
+
+bool HasNoSettings(std::string_view policy) {
+  const std::optional<ConfigSettings> settings = PolicySettingsOf(policy);
+  return settings && settings->empty();
+}
+
+template <typename Request>
+Request RequestFrom(const google::protobuf::Message& entry) {
+  Request request;
+  CopyCommonFields(entry, &request);
+  return request;
+}
+
+class Planner {
+ public:
+  Planner(const ClusterFile& file, const ClusterState& state, const ApplyOptions& options)
+      : file_(file), state_(state), options_(options) {}
+
+  ApplyPlan Plan(const admin::PolicyDiffResponse& policy_diff) {
+    CheckComplete();
+    if (!plan_.problems.empty()) return plan_;
+    PlanEach(have_.secrets(), want_.secrets());
+    if (want_.has_policy()) PlanPolicy(policy_diff);
+    PlanEach(have_.users(), want_.users());
+    PlanDkim();
+    PlanEach(have_.webhooks(), want_.webhooks());
+    PlanAdministrators();
+    if (want_.has_acme()) PlanAcme(have_.acme(), want_.acme());
+    PlanRemovals();
+    if (!want_.members().empty()) PlanMembers();
+    return plan_.problems.empty() ? std::move(plan_) : ApplyPlan{plan_.problems, {}, {}, {}};
+  }
+
+ private:
+  using Block = google::protobuf::Message;
+
+  void Problem(const Block& entry, const std::string& field, std::string text) {
+    plan_.problems.push_back(file_.At(entry, field, std::move(text)));
+  }
+
+  void RefuseUnlessForced(const std::string& field, std::string_view text) {
+    if (!options_.force) Problem(want_, field, format("{}, or use --force", text));
+  }
+
+  void Step(const char* action, const char* kind, const std::string& name, const Block& entry,
+            ApplyStep::Request request, const Details& details = {}) {
+    ApplyStep& step = plan_.steps.emplace_back();
+    step.request = std::move(request);
+    Block& call = std::visit([](Block& one) -> Block& { return one; }, step.request);
+    if (const auto* const reason = call.GetDescriptor()->FindFieldByName("reason")) {
+      call.GetReflection()->SetString(&call, reason, options_.reason);
+    }
+    step.change.set_action(action);
+    step.change.set_kind(kind);
+    step.change.set_name(name);
+    step.change.mutable_details()->Assign(details.begin(), details.end());
+    step.place = file_.At(entry, "", std::string(Trimmed(format("{} {} {}", action, kind, name))));
+  }
+
+  // The value that a field refers to. Adds a line to `details`.
+  std::string Secret(const Block& entry, const std::string& field, SecretKind kind,
+                     Details& details) {
+    const auto& reference = static_cast<const config::SecretReference&>(
+        entry.GetReflection()->GetMessage(entry, entry.GetDescriptor()->FindFieldByName(field)));
+    details.push_back(field + ": (new value)");
+    if (!IsGiven(reference)) {
+      Problem(
+          entry, field,
+          format(R"(this change needs {0} {{ file: "PATH" }} or {0} {{ env: "NAME" }})", field));
+      return "";
+    }
+    const absl::StatusOr<std::string> value = options_.read_secret(reference);
+    if (!value.ok()) {
+      Problem(entry, field, format("{}: {}", field, Message(value.status())));
+    } else if (const std::string_view expected = ExpectedSecret(kind, *value); !expected.empty()) {
+      Problem(entry, field, format("{}: expected {}", field, expected));
+    }
+    return value.value_or("");
+  }
+
+  bool SetsAgain(const config::SecretReference& reference) const {
+    return options_.set_secrets && IsGiven(reference);
+  }
+
+  void CheckComplete() {
+    config::ClusterFile entries = want_;
+    entries.clear_complete();
+    if (entries.ByteSizeLong() == 0) {
+      RefuseUnlessForced("", "the file has no settings; start from `holdfast export`");
+    } else if (options_.prune && !want_.complete()) {
+      RefuseUnlessForced("",
+                         "the file may be truncated; for --prune, end it with `complete: true`");
+    }
+  }
+
+  template <typename Entries>
+  void PlanEach(const Entries& present, const Entries& wanted) {
+    const ByName have(present);
+    for (const auto& want : wanted) PlanEntry(have[want.name()], want, !have.Has(want.name()));
+  }
+
+  void PlanEntry(const config::SecretEntry& have, const config::SecretEntry& want, bool is_new) {
+    Details details = Differences(have, want);
+    if (!is_new && details.empty() && !SetsAgain(want.value())) return;
+    auto request = RequestFrom<admin::SecretSetRequest>(want);
+    request.set_value(Secret(want, "value", SecretKind::kPolicySecret, details));
+    if (const std::optional<absl::Time> end = EndOfDay(want.expires())) {
+      if (*end <= options_.now) Problem(want, "expires", "the expiry date is in the past");
+      request.mutable_expires()->set_seconds(absl::ToUnixSeconds(*end));
+    }
+    Step(is_new ? "add" : "change", "secret", want.name(), want, request, details);
+  }
+
+  void PlanPolicy(const admin::PolicyDiffResponse& diff) {
+    // The policy in force may have what a new one may not, such as a date that has passed.
+    if (Trimmed(policy_) == Trimmed(state_.policy.policy_text())) return;
+    const ByName secrets(want_.secrets());
+    for (const admin::PolicyProblem& one : diff.problems()) {
+      if (secrets.Has(MissingSecretIn(one.text()))) continue;  // An earlier step sets it.
+      plan_.problems.push_back(one.line() == 0 ? file_.At(want_, "policy", one.text())
+                                               : node::ConfigProblem{static_cast<int>(one.line()),
+                                                                     static_cast<int>(one.column()),
+                                                                     one.text()});
+    }
+    if (diff.diff().empty()) return;
+    if (diff.problems().empty() && HasNoSettings(policy_)) {
+      RefuseUnlessForced("policy", "an empty block resets the whole policy; leave it out");
+    }
+    admin::PolicyApplyRequest request;
+    request.set_policy_text(policy_);
+    request.set_expected_version(diff.from_version());
+    request.set_comment(options_.reason);
+    const Details lines = absl::StrSplit(diff.diff(), '\n', absl::SkipEmpty());
+    Step("change", "policy", "", want_.policy(), request, lines);
+  }
+
+  void PlanEntry(config::UserEntry have, const config::UserEntry& want, bool is_new) {
+    if (want.contact().empty()) have.clear_contact();  // The API cannot remove it.
+    Details details = Differences(have, want);
+    auto rights = RequestFrom<admin::UserRights>(want);
+    rights.set_limit(want.rate_limit().empty() ? "none" : want.rate_limit());
+    rights.set_message_bytes_max(want.message_bytes_max());
+    rights.set_connections_max(want.connections_max());
+    if (is_new) {
+      auto request = RequestFrom<admin::UserAddRequest>(want);
+      *request.mutable_rights() = rights;
+      request.set_password(Secret(want, "password", SecretKind::kPassword, details));
+      return Step("add", "user", want.name(), want, request, details);
+    }
+    if (!details.empty()) {
+      auto request = RequestFrom<admin::UserChangeRequest>(want);
+      *request.mutable_rights() = rights;
+      request.set_any_sender(want.senders().empty());
+      request.set_any_network(want.networks().empty());
+      Step("change", "user", want.name(), want, request, std::exchange(details, {}));
+    }
+    if (!SetsAgain(want.password())) return;
+    auto request = RequestFrom<admin::UserPasswordRequest>(want);
+    request.set_password(Secret(want, "password", SecretKind::kPassword, details));
+    Step("change", "user", want.name(), want, request, details);
+  }
+
+  void PlanDkim() {
+    const ByName have(have_.dkim());
+    for (const config::DkimEntry& want : want_.dkim()) {
+      const std::string& domain = want.domain();
+      if (!have.Has(domain)) {
+        auto request = RequestFrom<admin::DkimAddRequest>(want);
+        request.clear_ed25519();
+        Step("add", "dkim", domain, want, request);
+      }
+      if (!want.ed25519() || have[domain].ed25519()) continue;
+      admin::DkimAddRequest request;
+      request.set_domain(domain);
+      request.set_ed25519(true);
+      Step("change", "dkim", domain, want, request, {"ed25519: false -> true"});
+    }
+  }
+
+  void PlanAcme(config::AcmeEntry have, const config::AcmeEntry& want) {
+    if (want.directory().empty()) have.clear_directory();
+    if (SharesAllHostnames(want, state_)) have.set_shared_only(want.shared_only());
+    Details details = Differences(have, want);
+    if (have_.has_acme() && details.empty() && !SetsAgain(want.authority())) return;
+    const std::string& known = state_.acme.directory();
+    const bool is_new_ca =
+        known.empty() || (!want.directory().empty() && want.directory() != known);
+    if (is_new_ca && !want.accept_terms()) {
+      Problem(want, "accept_terms", "read the CA's terms of service, and set accept_terms: true");
+    }
+    auto request = RequestFrom<admin::AcmeEnableRequest>(want);
+    request.set_contact(want.contact());
+    request.set_shared_only(want.shared_only());
+    *request.mutable_names() = want.shared_names();
+    if (IsGiven(want.authority())) {
+      request.set_authority(Secret(want, "authority", SecretKind::kAuthority, details));
+    }
+    Step(have_.has_acme() ? "change" : "add", "acme", "", want, request, details);
+  }
+
+  // An unchanged webhook may have outlived its user or stream.
+  void CheckFilters(const config::WebhookEntry& want, bool changes) {
+    if (!want.user().empty() && !ByName(want_.users()).Has(want.user()) &&
+        (ByName(have_.users()).Has(want.user()) ? options_.prune : changes)) {
+      Problem(want, "user", format("the file has no user `{}`", want.user()));
+    }
+    if (want.stream().empty() || !changes) return;
+    const auto policy = node::ReadPolicy(policy_, {.in_force = true});
+    if (policy.ok() && node::FindStream(policy.settings, want.stream()) == nullptr) {
+      Problem(want, "stream", format("the policy has no stream `{}`", want.stream()));
+    }
+  }
+
+  void PlanEntry(const config::WebhookEntry& have, const config::WebhookEntry& want, bool is_new) {
+    Details details = Differences(have, want);
+    auto request = RequestFrom<admin::WebhookUpdateRequest>(want);
+    CopyCommonFields(want, request.mutable_settings());
+    if (have.format() != want.format() || SetsAgain(want.secret())) {
+      const SecretKind kind = want.format() == "standard"  ? SecretKind::kStandardWebhook
+                              : want.format() == "mailgun" ? SecretKind::kMailgunWebhook
+                                                           : SecretKind::kListmonkWebhook;
+      request.set_secret(Secret(want, "secret", kind, details));
+    }
+    if (!want.has_basic_auth()) {
+      if (have.has_basic_auth()) details.emplace_back("basic_auth: (none)");
+    } else if (!have.has_basic_auth() || SetsAgain(want.basic_auth())) {
+      request.set_basic_auth(Secret(want, "basic_auth", SecretKind::kBasicAuth, details));
+    }
+    CheckFilters(want, !details.empty());
+    if (is_new) {
+      auto add = RequestFrom<admin::WebhookAddRequest>(request);
+      *add.mutable_settings() = request.settings();
+      return Step("add", "webhook", want.name(), want, add, details);
+    }
+    for (const std::string& line : details) request.add_fields(line.substr(0, line.find(':')));
+    if (!details.empty()) Step("change", "webhook", want.name(), want, request, details);
+  }
+
+  // A new account cannot log in yet, and one without a password may be unable to.
+  void CheckAnOperatorRemains() {
+    enum Access { kNone, kWithoutPassword, kWithPassword };
+    const ByName wanted(want_.administrators());
+    Access before = kNone;
+    Access after = kNone;
+    for (const admin::Account& account : state_.accounts.accounts()) {
+      const Access access = account.has_password_set() ? kWithPassword : kWithoutPassword;
+      const bool is_operator = account.role() == admin::OPERATOR;
+      if (is_operator) before = std::max(before, access);
+      if (wanted.Has(account.name()) ? wanted[account.name()].role() == "operator"
+                                     : is_operator && !options_.prune) {
+        after = std::max(after, access);
+      }
+    }
+    if (after >= before) return;
+    RefuseUnlessForced("administrators",
+                       "no operator could log in to the console afterwards; keep one until another "
+                       "has accepted an invitation");
+  }
+
+  void PlanAdministrators() {
+    CheckAnOperatorRemains();
+    const ByName have(have_.administrators());
+    // Operators first, so that an interrupted run leaves one.
+    for (const bool operators : {true, false}) {
+      for (const config::AdministratorEntry& want : want_.administrators()) {
+        admin::AccessRole role = admin::ACCESS_ROLE_UNSET;
+        admin::AccessRole_Parse(absl::AsciiStrToUpper(want.role()), &role);
+        Details details = Differences(have[want.name()], want);
+        if (details.empty() || operators != (role == admin::OPERATOR)) continue;
+        auto change = RequestFrom<admin::AccountChangeRequest>(want);
+        change.set_role(role);
+        if (have.Has(want.name())) {
+          Step("change", "administrator", want.name(), want, change, details);
+          continue;
+        }
+        auto add = RequestFrom<admin::AccountAddRequest>(change);
+        add.set_no_password(true);  // An invitation is a secret.
+        details.push_back("for an invitation: holdfast admin reset " + want.name());
+        Step("add", "administrator", want.name(), want, add, details);
+      }
+    }
+  }
+
+  void Remove(const char* kind, const std::string& name, ApplyStep::Request request) {
+    if (options_.prune) return Step("remove", kind, name, want_, std::move(request));
+    plan_.omitted.emplace_back(Trimmed(format("{} {}", kind, name)));
+  }
+
+  template <typename Entries, typename Request>
+  void RemoveOmitted(const char* kind, const Entries& present, const Entries& wanted,
+                     Request request) {
+    const ByName want(wanted);
+    for (const auto& have : present) {
+      request.set_name(have.name());
+      if (!want.Has(have.name())) Remove(kind, have.name(), request);
+    }
+  }
+
+  void RemoveOmittedKeys() {
+    const ByName want(want_.dkim());
+    for (const admin::DkimKey& key : state_.dkim.keys()) {
+      if (key.algorithm() == "ed25519" ? want[key.domain()].ed25519() : want.Has(key.domain())) {
+        continue;
+      }
+      const std::string name = format("{}/{}", key.domain(), key.selector());
+      if (options_.prune && key.state() == "signing") {
+        RefuseUnlessForced("", format("the DKIM key {} signs mail; keep it in the file", name));
+      }
+      auto request = RequestFrom<admin::DkimRemoveRequest>(key);
+      request.set_force(options_.force);
+      Remove("dkim", name, request);
+    }
+  }
+
+  void CheckPrunedSecrets() {
+    node::PolicyReadOptions remaining{.in_force = true, .secrets = std::set<std::string>()};
+    for (const config::SecretEntry& one : want_.secrets()) remaining.secrets->insert(one.name());
+    const ByName have(have_.secrets());
+    for (const node::ConfigProblem& problem : node::ReadPolicy(policy_, remaining).problems) {
+      const std::string name = MissingSecretIn(problem.text);
+      if (!have.Has(name)) continue;
+      Problem(want_, "policy",
+              format("--prune would remove a secret that the policy uses; add "
+                     "secrets {{ name: \"{}\" }}",
+                     name));
+    }
+  }
+
+  void PlanRemovals() {
+    admin::WebhookChangeRequest webhook;
+    webhook.set_action("remove");
+    RemoveOmitted("webhook", have_.webhooks(), want_.webhooks(), webhook);
+    RemoveOmitted("user", have_.users(), want_.users(), admin::UserRemoveRequest());
+    RemoveOmittedKeys();
+    if (have_.has_acme() && !want_.has_acme()) Remove("acme", "", admin::AcmeDisableRequest());
+    if (options_.prune) CheckPrunedSecrets();
+    RemoveOmitted("secret", have_.secrets(), want_.secrets(), admin::SecretRemoveRequest());
+    RemoveOmitted("administrator", have_.administrators(), want_.administrators(),
+                  admin::AccountRemoveRequest());
+  }
+
+  void PlanMembers() {
+    std::set<std::string> known;
+    for (const config::MemberEntry& member : have_.members()) known.insert(member.hostname());
+    std::string grow;
+    uint64_t id = state_.cluster.next_node_id();
+    for (const config::MemberEntry& member : want_.members()) {
+      if (!known.insert(member.hostname()).second) continue;
+      grow += format(" --new-node {}={}", id, member.hostname());
+      if (member.store_only()) grow += format(" --store-only-node {}", id);
+      ++id;
+    }
+    if (!grow.empty()) plan_.membership_commands.push_back("holdfast cluster grow --ssh" + grow);
+    for (const admin::ClusterNode& member : state_.cluster.nodes()) {
+      if (ByName(want_.members()).Has(MemberHostname(member))) continue;
+      if (options_.prune) {
+        plan_.membership_commands.push_back(
+            format("holdfast cluster remove --node {}", member.node_id()));
+      } else {
+        plan_.omitted.push_back("member " + MemberHostname(member));
+      }
+    }
+  }
+
+  const ClusterFile& file_;
+  const ClusterState& state_;
+  const ApplyOptions& options_;
+  const config::ClusterFile& want_ = file_.content();
+  const config::ClusterFile have_ = EntriesOf(state_);
+  // The one that is in force afterwards.
+  const std::string policy_ = want_.has_policy() ? file_.PolicyText() : state_.policy.policy_text();
+  ApplyPlan plan_;
+};
+
+}  // namespace
+
+ApplyPlan PlanApply(const ClusterFile& file, const ClusterState& state,
+                    const admin::PolicyDiffResponse& policy_diff, const ApplyOptions& options) {
+  return Planner(file, state, options).Plan(policy_diff);
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,153 @@
+#include "ops/cli/apply/apply_plan.h"
+
+#include <gmock/gmock.h>
+#include <google/protobuf/text_format.h>
+#include <gtest/gtest.h>
+
+namespace holdfast::cli {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+class ApplyPlanTest : public ::testing::Test {
+ protected:
+  ApplyPlanTest() {
+    // A variable's name is its value.
+    options_.read_secret = [](const config::SecretReference& reference) { return reference.env(); };
+  }
+
+  static void Add(google::protobuf::Message& to, const std::string& text) {
+    ASSERT_TRUE(google::protobuf::TextFormat::MergeFromString(text, &to));
+  }
+
+  void Populate() {
+    state_.policy.set_policy_text(
+        "# A brace: }\npage_login {\n  user: 'a' password_secret: 's'\n}");
+    Add(state_.secrets, "secrets { name: 's' expires { seconds: 86399 } }");
+    Add(state_.users,
+        "users { name: 'u' rights { senders: ['@b.test', '@a.test'] limit: '5/1h' contact: 'Zoë' } "
+        "}");
+    Add(state_.dkim,
+        "keys { domain: 'a.test' selector: 'e' algorithm: 'ed25519' } keys { domain: 'a.test' "
+        "selector: 'r' }");
+    Add(state_.acme, "enabled: true directory: 'https://ca.test' names { name: 'mx.a.test' }");
+    Add(state_.webhooks,
+        "webhooks { name: 'w' basic_auth: true settings { url: 'https://a.test' format: 'standard' "
+        "user: 'u' } }");
+    Add(state_.accounts, "accounts { name: 'v' role: VIEWER }");
+    Add(state_.cluster, "nodes { node_id: 1 address: 'one.test:7026' } next_node_id: 4");
+  }
+
+  std::string Exported() { return ClusterFileText(EntriesOf(state_), state_.policy.policy_text()); }
+
+  // The problems or the steps.
+  std::string Plan(const std::string& text) {
+    const ClusterFile file(text);
+    plan_ = {file.problems(), {}, {}, {}};
+    if (file.problems().empty()) plan_ = PlanApply(file, state_, diff_, options_);
+    std::string lines = node::ProblemLines(plan_.problems, "f");
+    for (const ApplyStep& step : plan_.steps) lines += step.place.text + ";";
+    return lines;
+  }
+
+  ClusterState state_;
+  admin::PolicyDiffResponse diff_;
+  ApplyOptions options_;
+  ApplyPlan plan_;
+};
+
+TEST_F(ApplyPlanTest, AnExportChangesNothing) {
+  options_.prune = options_.set_secrets = true;
+  EXPECT_EQ(Plan(Exported()), "");
+  Populate();
+  Add(diff_, "problems { text: 'a date has passed' }");
+  EXPECT_EQ(Plan(Exported()), "");
+  EXPECT_THAT(plan_.membership_commands, ElementsAre());
+}
+
+TEST_F(ApplyPlanTest, NoTruncatedFileRemovesAnything) {
+  Populate();
+  options_.prune = true;
+  const std::string text = Exported();
+  for (size_t size = 0; size <= text.rfind("true"); ++size) {
+    Plan(text.substr(0, size));
+    EXPECT_TRUE(plan_.steps.empty() && !plan_.problems.empty()) << size;
+  }
+  EXPECT_THAT(Plan("complete: true"), HasSubstr("no settings"));
+}
+
+TEST_F(ApplyPlanTest, SpellingAndOrderAreNoDifference) {
+  Populate();
+  EXPECT_EQ(Plan("users { name: 'U' senders: ['*@A.test', '@b.test'] rate_limit: '5/60m' } dkim { "
+                 "domain: 'A.test.' }"),
+            "");
+  EXPECT_THAT(plan_.omitted,
+              ElementsAre("webhook w", "dkim a.test/e", "acme", "secret s", "administrator v"));
+}
+
+TEST_F(ApplyPlanTest, PruningSparesWhatIsInUse) {
+  Populate();
+  options_.prune = true;
+  EXPECT_EQ(Plan("secrets { name: 's' expires: '1970-01-01' } complete: true"),
+            "remove webhook w;remove user u;remove dkim a.test/e;remove dkim a.test/r;remove "
+            "acme;remove administrator v;");
+  state_.dkim.mutable_keys(1)->set_state("signing");
+  const std::string refused =
+      Plan("webhooks { name: 'w' url: 'https://a.test' user: 'u' } complete: true");
+  for (const char* const text : {"no user `u`", "a.test/r signs", "secret that the policy uses"}) {
+    EXPECT_THAT(refused, HasSubstr(text));
+  }
+}
+
+TEST_F(ApplyPlanTest, OnlyForceEmptiesThePolicy) {
+  Populate();
+  diff_.set_diff("-page_login");
+  EXPECT_THAT(Plan("policy {}"), HasSubstr("f:1:1: an empty block"));
+  options_.force = true;
+  EXPECT_EQ(Plan("policy {}"), "change policy;");
+}
+
+TEST_F(ApplyPlanTest, SecretsAreCheckedAndSetOnlyWhenNeeded) {
+  const std::string text = "users { name: 'u' password { env: 'long enough' } }";
+  EXPECT_THAT(Plan("users { name: 'u' }"), HasSubstr("needs password {"));
+  EXPECT_THAT(Plan("users { name: 'u' password { env: 'short' } }"), HasSubstr("at least 8"));
+  EXPECT_EQ(Plan(text), "add user u;");
+  Add(state_.users, "users { name: 'u' }");
+  EXPECT_EQ(Plan(text), "");
+  options_.set_secrets = true;
+  ASSERT_EQ(Plan(text), "change user u;");
+  EXPECT_THAT(plan_.steps[0].change.details(), ElementsAre("password: (new value)"));
+}
+
+TEST_F(ApplyPlanTest, AnOperatorWhoCanLogInRemains) {
+  Add(state_.accounts,
+      "accounts { name: 'a' role: OPERATOR password_set {} } accounts { name: 'b' role: VIEWER "
+      "password_set {} } accounts { name: 'invited' role: OPERATOR }");
+  const std::string demote = "administrators { name: 'a' role: 'viewer' } ";
+  EXPECT_THAT(Plan(demote), HasSubstr("no operator"));
+  EXPECT_EQ(Plan(demote + "administrators { name: 'b' role: 'operator' }"),
+            "change administrator b;change administrator a;");
+  options_.prune = true;
+  EXPECT_THAT(Plan("administrators { name: 'new' role: 'operator' } complete: true"),
+              HasSubstr("no operator"));
+}
+
+TEST_F(ApplyPlanTest, EachNewCaNeedsItsTermsAccepted) {
+  EXPECT_THAT(Plan("acme {}"), HasSubstr("accept_terms"));
+  Populate();
+  EXPECT_EQ(Plan("acme {}"), "change acme;");
+  EXPECT_THAT(Plan("acme { directory: 'https://other.test' }"), HasSubstr("accept_terms"));
+}
+
+TEST_F(ApplyPlanTest, MembershipBecomesCommands) {
+  Add(state_.cluster, "nodes { node_id: 1 hostname: 'one.test' } next_node_id: 4");
+  options_.prune = true;
+  EXPECT_EQ(Plan("members { hostname: 'b.test' store_only: true } complete: true"), "");
+  EXPECT_THAT(plan_.membership_commands,
+              ElementsAre("holdfast cluster grow --ssh --new-node 4=b.test --store-only-node 4",
+                          "holdfast cluster remove --node 1"));
+}
+
+}  // namespace
+}  // namespace holdfast::cli
