@@ -24,15 +24,15 @@ from relays import Holdfast, Postfix, Relay, Signing, to_sink, without_history
 
 RATES = ("accept_rate", "deliver_rate")
 WIDTH = len(bench_rows.release_title("three nodes, no history"))
-# Sixteen are evaluated without a match, and four change every message.
+# Sixteen are evaluated without a match, and four apply to every message. The sink demands the client's content.
 RULES = "".join(
     f'rules {{ name: "c{n}" clients: "192.0.2.{n}" users: "u{n}" rewrite_sender: "c@corp.example" }}\n'
     f'rules {{ name: "s{n}" senders: ".s{n}.example" copy_to: "archive@corp.example" }}\n'
     f'rules {{ name: "r{n}" recipients: "r{n}@" redirect_to: "qa@corp.example" }}\n'
     f'rules {{ name: "x{n}" recipients: "x{n}.example" reject: true }}\n'
     f'rules {{ name: "m{n}" {action} }}\n'
-    for n, action in enumerate(('rewrite_sender: "relay@corp.example"', "hide_client: true",
-                                'remove_headers: "X-Mailer"', 'add_headers: "X-Site: one"')))
+    for n, action in enumerate(("hide_client: true", 'remove_headers: "X-Mailer"', 'remove_headers: "X-Lan-*"',
+                                'rewrite_sender: "relay@corp.example" envelope_only: true')))
 
 
 def candidates(options: argparse.Namespace) -> list[Row[Relay]]:
