@@ -16,6 +16,7 @@ import dns_responder
 import forwarded_console
 import harness
 import netns
+import scripted_smtp
 import sink
 import tools
 from cases import expect, expect_equal
@@ -112,6 +113,7 @@ def wrong_variables_are_named_and_change_nothing(relay):
     for name, value in (("HOSTNAME", ""), ("HOSTNAME", "relay"), ("POSTMASTER", 'a@example.com"\nmail_name: "b.test'),
                         ("TRUSTED_NETWORKS", "0.0.0.0/0"), ("TRUSTED_NETWORKS", "::/0"), ("TRUSTED_NETWORKS", "*"),
                         ("TRUSTED_NETWORKS", "0.0.0.0/1,128.0.0.0/1"), ("RELAY_HOST", "smtp.test:port"),
+                        ("REWRITE_SENDER", "relay"), ("REDIRECT_TO", "qa@example.com,qa"), ("REDIRECT_TO", ","),
                         ("RELAY_USER", USER), ("RELAY_PASSWORD_FILE", relay.folder / "missing")):
         relay.expect_refused(f"HOLDFAST_{name}", **{name: value})
     expect_equal(list(relay.data.iterdir()), [], "files")
@@ -147,6 +149,18 @@ def changed_variables_take_effect(relay):
                              RELAY_PASSWORD_FILE=relay.folder / "password"), {GATEWAY, GATEWAY6}, "who may relay")
     relay.expect_delivery(GATEWAY)
     relay.expect_refused("another container")
+
+
+def the_sender_is_rewritten_and_mail_is_redirected(relay):
+    with scripted_smtp.Host(GATEWAY) as host:
+        relay.start(TRUSTED_NETWORKS=NETWORK, RELAY_HOST=host.hop, REWRITE_SENDER="relay@example.com",
+                    REDIRECT_TO="dev@example.com, qa@example.com")
+        with relay.connect(NEIGHBOUR) as session:
+            session.sendmail("app@example.com", "anna@people.test", "From: Shop <app@example.com>\r\n\r\nHello\r\n")
+        cases.wait_until(lambda: len(host.delivered()) >= 2, 60, relay.log.read_text)
+        expect_equal(sorted(host.delivered()), ["dev@example.com", "qa@example.com"], "recipients")
+        expect_equal(scripted_smtp.path_of(host.taken[0].mail), "relay@example.com", "MAIL FROM")
+        expect(b"From: Shop <relay@example.com>" in host.taken[0].content, host.taken[0].content)
 
 
 def withdrawn_variables_leave_only_the_operators_lines(relay):
@@ -210,8 +224,8 @@ def main():
     with contextlib.ExitStack() as stack:
         relay = Relay(stack)
         for case in (wrong_variables_are_named_and_change_nothing, exactly_the_forwarding_addresses_are_removed,
-                     a_network_is_trusted_without_its_gateway, changed_variables_take_effect,
-                     withdrawn_variables_leave_only_the_operators_lines,
+                     a_network_is_trusted_without_its_gateway, the_sender_is_rewritten_and_mail_is_redirected,
+                     changed_variables_take_effect, withdrawn_variables_leave_only_the_operators_lines,
                      an_imported_certificate_outranks_the_self_signed_one,
                      the_console_accepts_logins_through_a_published_port,
                      salvage_needs_no_volume_in_the_working_directory, a_lost_secrets_key_is_not_replaced,
