@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "node/config/config_reader.h"
+#include "ops/cli/postfix/postfix_access_rules.h"
 #include "ops/cli/postfix/postfix_restrictions.h"
 
 namespace holdfast::cli {
@@ -67,6 +68,25 @@ class AccessWriter {
     }
   }
 
+  // After Write().
+  std::vector<PostfixOwnClients> OwnClients() const {
+    std::vector<PostfixOwnClients> all;
+    for (const Clients& clients : clients_) {
+      if (!clients.is_trusted) continue;
+      all.push_back({clients.network, false, {}});
+      for (const Service& service : services_) {
+        if (!service.is_exempt && CanReach(clients.network, *service.server))
+          all.back().servers.push_back(&service.rules);
+      }
+    }
+    all.push_back({WholeFamily(PostfixUsesFamily(context_.settings, true)), true, {}});
+    for (const Service& service : services_) {
+      if (service.server->accepts_users) all.back().servers.push_back(&service.rules);
+    }
+    std::erase_if(all, [](const PostfixOwnClients& own) { return own.servers.empty(); });
+    return all;
+  }
+
  private:
   struct Service {
     PostfixServer* server;
@@ -84,18 +104,32 @@ class AccessWriter {
     if (index_.Add(named.network, clients_.size())) clients_.push_back({named.network, named.from});
   }
 
-  // Null: the clients may send to every domain.
+  // Null: the clients may send to every domain, or rules can limit them to their recipients.
   static const PostfixEntry* RelayRefusal(const Service& service, const node::Network& client,
                                           bool authenticated = false) {
-    const PostfixEntry* const refusal = service.rules.Refusal({client, false, authenticated});
-    return refusal != nullptr ? refusal : service.rules.Refusal({client, true, authenticated});
+    const auto refusal_of = [&](std::string_view to) {
+      const PostfixEntry* const other =
+          service.rules.Refusal({client, false, authenticated, "*", to});
+      return other != nullptr ? other
+                              : service.rules.Refusal({client, true, authenticated, "*", to});
+    };
+    const PostfixEntry* const refusal = refusal_of("*");
+    if (refusal == nullptr || !(authenticated || service.rules.InMynetworks(client)))
+      return refusal;
+    for (const PostfixRule* const table : service.rules.Tables("recipients")) {
+      for (const auto& [key, action] : table->keys) {
+        if (refusal_of(key) == nullptr) return nullptr;
+      }
+    }
+    return refusal;
   }
 
   bool RequiresAuth(const Service& service) const {
     return service.server->settings.IsOn("smtpd_sasl_auth_enable") &&
            std::all_of(clients_.begin(), clients_.end(), [&](const Clients& clients) {
              return service.rules.Refusal({clients.network, true}) != nullptr &&
-                    service.rules.Refusal({clients.network, false}) != nullptr;
+                    service.rules.Refusal({clients.network, false}) != nullptr &&
+                    RelayRefusal(service, clients.network) != nullptr;
            });
   }
 
@@ -116,6 +150,10 @@ class AccessWriter {
     const bool has_auth = server.settings.IsOn("smtpd_sasl_auth_enable");
     server.accepts_users = has_auth && users == nullptr;
     for (const Clients& clients : clients_) {
+      if (service.rules.InMynetworks(clients.network) && !IsOpenRelay(clients.network) &&
+          !IsMappedNetwork(clients.network)) {
+        server.mynetworks.push_back(clients.network.ToString());
+      }
       if (users != nullptr || !CanReach(clients.network, server)) continue;
       users = RelayRefusal(service, clients.network, true);
     }
@@ -236,11 +274,14 @@ class AccessWriter {
 
 }  // namespace
 
-void WritePostfixAccess(const PostfixContext& context, std::vector<PostfixServer>* servers) {
+void WritePostfixAccess(const PostfixContext& context, const PostfixClasses& classes,
+                        std::vector<PostfixServer>* servers, PostfixMailRules* rules) {
   // Without any server the node has its default listener, and main.cf decides who may use it.
   std::vector<PostfixServer> fallback = {
       {{"smtpd", "", "default", 0}, context.settings, {}, {"127.0.0.1"}, "2525"}};
-  AccessWriter(context, servers->empty() ? &fallback : servers).Write();
+  AccessWriter writer(context, servers->empty() ? &fallback : servers);
+  writer.Write();
+  ConvertPostfixAccessRules(context, classes, writer.OwnClients(), rules);
   TellUnusedPostfixRestrictions(context);
 }
 

@@ -23,6 +23,8 @@ class AccessTableConverter {
   std::map<size_t, PostfixAccessList> Convert() {
     std::vector<std::string> lost;
     for (const auto& [entry, action] : table_.rows) {
+      const bool is_default = !entry.is_literal && entry.name == "*";
+      if (is_default && (table_.field == "senders" || table_.field == "recipients")) continue;
       if (!AddNetworks(entry, action) && !AddName(entry, action)) lost.push_back(entry.name);
     }
     if (!lost.empty()) {

@@ -42,7 +42,9 @@ const PostfixEntry* FollowAlias(const std::vector<PostfixEntry>& aliases, std::s
   return nullptr;
 }
 
-std::vector<PostfixEntry> ReadAliases(const PostfixContext& context) {
+}  // namespace
+
+std::vector<PostfixEntry> ReadPostfixAliasMaps(const PostfixContext& context) {
   std::vector<PostfixEntry> aliases;
   const std::string name = "alias_maps";
   const PostfixEntry at = context.settings.At(name);
@@ -52,43 +54,32 @@ std::vector<PostfixEntry> ReadAliases(const PostfixContext& context) {
     const std::optional<std::string> text = path.empty() ? std::nullopt : context.read(path);
     if (text) {
       const std::vector<PostfixEntry> more = ReadPostfixAliases(*text, path);
+      if (more.size() < ReadPostfixTable(*text, path).size()) {
+        context.notes.NotPossible(
+            at, format("{}: only lines like `name: address` are imported", table));
+      }
       aliases.insert(aliases.end(), more.begin(), more.end());
+    } else if (table.starts_with("inline:")) {
+      const PostfixTables more = ReadPostfixTables(table, context.read);
+      aliases.insert(aliases.end(), more.entries.begin(), more.entries.end());
     } else if (at.line > 0) {
       context.notes.NotPossible(at, format("{}: its source can't be read", table));
     }
   }
+  for (PostfixEntry& alias : aliases) alias.is_literal = true;
   return aliases;
 }
 
-void TellAliases(const PostfixContext& context, const std::vector<PostfixEntry>& aliases) {
-  // Standard aliases, which lead to postmaster or root, are not reported.
-  size_t others = 0;
-  std::string first;
-  for (const PostfixEntry& alias : aliases) {
-    const std::string target = LowerAscii(alias.value);
-    if (alias.name == "root" || alias.name == "postmaster" || target == "root" ||
-        target == "postmaster") {
-      continue;
-    }
-    if (others++ == 0) first = alias.name;
-  }
-  const PostfixEntry at = context.settings.At("alias_maps");
-  if (others > 0) {
-    context.notes.NotPossible(
-        at,
-        format("local aliases are not supported except for root and postmaster; not imported: {}{}",
-               first, others > 1 ? format(" and {} more", others - 1) : ""));
-  } else if (at.line > 0) {
-    context.notes.Taken(at);
-  }
+std::optional<std::string> PostfixOrigin(const PostfixContext& context) {
+  std::string origin = context.settings.Value("myorigin");
+  if (!origin.starts_with('/')) return origin;
+  const std::vector<std::string> words = SplitPostfixList(context.read(origin).value_or(""));
+  return words.empty() ? std::nullopt : std::optional(words.front());
 }
 
-}  // namespace
-
-void WritePostfixPostmaster(const PostfixContext& context, const std::string& given) {
+std::string WritePostfixPostmaster(const PostfixContext& context, const std::string& given) {
   const PostfixSettings& settings = context.settings;
-  const std::vector<PostfixEntry> aliases = ReadAliases(context);
-  TellAliases(context, aliases);
+  const std::vector<PostfixEntry> aliases = ReadPostfixAliasMaps(context);
   std::string address = given;
   PostfixEntry from{"--postmaster", "", "", 0};
   if (!address.empty() && !IsAddress(address)) {
@@ -121,6 +112,7 @@ void WritePostfixPostmaster(const PostfixContext& context, const std::string& gi
   context.policy.Add(kNotices, format("postmaster_address: {}", PostfixQuoted(address)), from);
   context.policy.Add(kNotices, "root_to_postmaster: true",
                      {"also receives root's mail", "", "", 0});
+  return address;
 }
 
 std::vector<std::string> PostfixUserCommands(const PostfixContext& context) {

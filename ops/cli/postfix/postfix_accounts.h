@@ -3,6 +3,7 @@
 // Threads: pure functions.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,8 +11,12 @@
 
 namespace holdfast::cli {
 
-// `given`: the value of --postmaster, which takes precedence.
-void WritePostfixPostmaster(const PostfixContext& context, const std::string& given);
+std::vector<PostfixEntry> ReadPostfixAliasMaps(const PostfixContext& context);
+// myorigin. Nothing: it names a file, like Debian's /etc/mailname, that can't be read.
+std::optional<std::string> PostfixOrigin(const PostfixContext& context);
+
+// `given`: the value of --postmaster, which takes precedence. Returns the address.
+std::string WritePostfixPostmaster(const PostfixContext& context, const std::string& given);
 
 // `holdfast user add NAME --senders ...` for each login that smtpd_sender_login_maps names.
 std::vector<std::string> PostfixUserCommands(const PostfixContext& context);

@@ -51,6 +51,7 @@ class CheckConverter {
     std::map<std::string, const PostfixAccessList*> lists;  // By field.
     const PostfixRule* table = nullptr;                     // The innermost.
     bool by_name = false;
+    bool by_host_name = false;  // Which rules cannot match.
     bool warn_only = false;
     bool has_mynetworks = true;  // Such clients get this far.
     bool has_users = false;
@@ -91,6 +92,7 @@ class CheckConverter {
     using Type = PostfixRule::Kind;
     scope.warn_only |= rule.warn_only;
     lacks_permit_ |= rule.hides_permit;
+    TellAction(rule, scope);
     if (!rule.field.empty()) {
       ConvertTable(rule, scope);
     } else if (rule.kind == Type::kList) {
@@ -118,6 +120,18 @@ class CheckConverter {
       Observe(rule, scope);
     }
     return false;
+  }
+
+  void TellAction(const PostfixRule& rule, const Scope& scope) const {
+    if (rule.action.empty()) return;
+    const std::string word = PostfixActionWord(rule.action);
+    if (scope.by_host_name) {
+      context_.notes.NotPossible(at_, format("a rule cannot {} by host name", word));
+    }
+    if (!server_.accepts_untrusted) return;
+    context_.notes.NotPossible(
+        at_, format("`{}` is not applied to incoming mail from untrusted clients{}", word,
+                    rule.kind == PostfixRule::Kind::kReject ? ", which is refused instead" : ""));
   }
 
   void CloseRelay(const Scope& scope) {
@@ -155,12 +169,17 @@ class CheckConverter {
       return context_.notes.NotPossible(
           table.at, format("{} is not checked within another table of its kind", table.text));
     }
+    if (const PostfixRule* const rest = table.ActionFor("*")) TellAction(*rest, outer);
     for (const auto& [action, list] : ConvertPostfixAccessTable(context_, table)) {
       Scope scope = outer;
       scope.table = &table;
       scope.lists[table.field] = &list;
       scope.by_name |= list.has_names;
+      scope.by_host_name |= list.has_names && table.keys.empty();
+      const bool permits_sender =
+          table.field == "senders" && table.actions[action].kind == PostfixRule::Kind::kPermit;
       if (list.has_names && !server_.accepts_untrusted) {
+        if (!scope.by_host_name && !permits_sender) continue;  // It has become rules.
         context_.notes.NotPossible(
             table.at, format("{} is not checked for service {}, which accepts no untrusted clients",
                              table.text, server_.at.name));
@@ -183,10 +202,9 @@ class CheckConverter {
     fields += ActionOf(rule, scope);
     if (!rule.text.empty()) fields += format("  text: {}\n", PostfixQuoted(rule.text));
     Add("block", fields, scope);
-    if (scope.by_name && !scope.warn_only && (scope.has_mynetworks || scope.has_users)) {
+    if (scope.by_host_name && !scope.warn_only && (scope.has_mynetworks || scope.has_users)) {
       context_.notes.NotPossible(
-          at_, format("{} now refuses only untrusted clients; restrict the others with `clients`, "
-                      "their users' senders or `suppressions`",
+          at_, format("{} now refuses only untrusted clients; restrict the others with `rules`",
                       scope.table->text));
     }
   }

@@ -16,6 +16,11 @@ constexpr PostfixClass kClasses[] = {
 
 }  // namespace
 
+bool IsPostfixMachine(std::string_view domain, std::string_view hostname) {
+  return domain == hostname || domain.starts_with("localhost") ||
+         domain.find('.') == std::string_view::npos;
+}
+
 PostfixClasses::PostfixClasses(const PostfixContext& context)
     : parents_match_(context.settings.Lists("parent_domain_matches_subdomains", "relay_domains")) {
   for (const PostfixClass& one : kClasses) Read(context, one);
@@ -32,8 +37,9 @@ void PostfixClasses::Read(const PostfixContext& context, const PostfixClass& one
   for (const PostfixEntry& entry : tables.entries) {
     const bool is_exception = !entry.is_literal && entry.name.starts_with('!');
     const std::string name = entry.name.substr(is_exception ? 1 : 0);
-    // Addresses are in some tables beside the domains.
+    // Addresses and local parts are in some tables beside the domains.
     if (name.empty() || name.find('@') != std::string::npos) continue;
+    if (one.transport.empty() && at.line == 0 && name.find('.') == std::string::npos) continue;
     if (is_exception && name.find_first_of(":/") != std::string::npos) {
       context.notes.NotPossible(
           at, format("the exception `{}` is not a domain, so the domains after it are left out",
@@ -54,6 +60,7 @@ void PostfixClasses::Read(const PostfixContext& context, const PostfixClass& one
 }
 
 PostfixClasses::Match PostfixClasses::Find(std::string_view pattern) const {
+  pattern.remove_prefix(pattern.rfind('@') + 1);
   for (const List& list : lists_) {
     const Listed* first = nullptr;
     for (const std::string& key : PostfixDomainKeys(pattern, parents_match_)) {

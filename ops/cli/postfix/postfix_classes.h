@@ -21,6 +21,9 @@ struct PostfixClass {
   std::string_view transport;  // Empty for virtual aliases, which have none.
 };
 
+// "relay.example.com", "localhost.example.com", "debian".
+bool IsPostfixMachine(std::string_view domain, std::string_view hostname);
+
 class PostfixClasses {
  public:
   explicit PostfixClasses(const PostfixContext& context);
@@ -29,7 +32,7 @@ class PostfixClasses {
     const PostfixClass* of = nullptr;  // Null: the default class.
     PostfixEntry from;
   };
-  // `pattern`: "example.com", or ".example.com" for its subdomains that no list names.
+  // `pattern`: an address, "example.com", or ".example.com" for its subdomains that no list names.
   Match Find(std::string_view pattern) const;
   // The patterns whose class can differ from that of the next wider one, in the order of the lists.
   const std::vector<std::string>& patterns() const { return patterns_; }

@@ -105,6 +105,7 @@ class DomainWriter {
   };
 
   void Decide(const std::string& pattern, bool is_listed) {
+    if (pattern.find('@') != std::string::npos) return TellAddress(pattern);
     if (!domains_.try_emplace(pattern).second) return;
     order_.push_back(pattern);
     const PostfixClasses::Match match = classes_.Find(pattern);
@@ -115,10 +116,10 @@ class DomainWriter {
     const PostfixEntry at = context_.settings.At(match.of->domains);
     const PostfixDelivery::Kind kind = routing_.KindFor(pattern);
     if (kind == PostfixDelivery::Kind::kRefuse) return;
-    if (match.of->domains == "mydestination" && IsThisMachine(pattern)) {
-      context_.notes.NotPossible(at,
-                                 "no local delivery: mail for root and postmaster goes to "
-                                 "postmaster_address, and other local users get none");
+    if (match.of->domains == "mydestination" && IsPostfixMachine(pattern, hostname_)) {
+      context_.notes.NotPossible(
+          at,
+          "no local delivery: mail for local accounts without an alias goes to postmaster_address");
     } else if (kind == PostfixDelivery::Kind::kNone) {
       if (is_listed) with_mailboxes_[match.of->domains].push_back(pattern);
     } else if (!options_.accepts_untrusted) {
@@ -129,6 +130,16 @@ class DomainWriter {
       const std::string_view name = match.of->recipients;
       if (!recipients_.contains(name)) recipients_.emplace(name, ReadRecipients(context_, name));
       domain.recipients = &recipients_.at(name);
+    }
+  }
+
+  void TellAddress(const std::string& address) const {
+    using Way = PostfixDelivery::Kind;
+    const Way of_domain = routing_.KindFor(std::string(ParentPattern(address)));
+    if (options_.accepts_untrusted && classes_.Find(address).of != nullptr &&
+        routing_.KindFor(address) == Way::kSend &&
+        (of_domain == Way::kRefuse || of_domain == Way::kNone)) {
+      context_.notes.NotPossible(routing_.patterns().at(address), kPostfixOnlyOwnClients);
     }
   }
 
@@ -233,12 +244,6 @@ class DomainWriter {
                           format("relay_domains {{ {} recipients: \"postmaster\" }}", field),
                           domain.from);
     }
-  }
-
-  // "relay.example.com", "localhost.example.com", "debian".
-  bool IsThisMachine(std::string_view name) const {
-    return name == hostname_ || name.starts_with("localhost") ||
-           name.find('.') == std::string_view::npos;
   }
 
   const PostfixContext& context_;

@@ -49,7 +49,7 @@ PostfixHop ReadPostfixHop(std::string_view text) {
   const std::vector<std::string> words = SplitPostfixList(text);
   if (words.empty()) return hop;
   hop.text = words.front();
-  hop.others = static_cast<int>(words.size()) - 1;
+  hop.others.assign(words.begin() + 1, words.end());
   std::string_view rest = hop.text;
   for (const std::string_view prefix : {"inet:", "inet6:"}) {
     if (rest.starts_with(prefix)) rest.remove_prefix(prefix.size());

@@ -14,11 +14,11 @@
 namespace holdfast::cli {
 
 struct PostfixHop {
-  std::string text;      // Verbatim, as a key for table lookups; empty: none.
-  std::string host;      // Empty: the MX hosts of the recipient's domain.
-  std::string port;      // Empty: smtp_tcp_port.
-  bool is_host = false;  // No MX lookup.
-  int others = 0;        // The number of fallback hosts after it.
+  std::string text;                 // Verbatim, as a key for table lookups; empty: none.
+  std::string host;                 // Empty: the MX hosts of the recipient's domain.
+  std::string port;                 // Empty: smtp_tcp_port.
+  bool is_host = false;             // No MX lookup.
+  std::vector<std::string> others;  // The fallback hosts after it.
 };
 
 // "[smtp.example.net]:587", "example.net", "192.0.2.1".

@@ -10,7 +10,9 @@
 #include "ops/cli/postfix/postfix_accounts.h"
 #include "ops/cli/postfix/postfix_blocklists.h"
 #include "ops/cli/postfix/postfix_domains.h"
+#include "ops/cli/postfix/postfix_headers.h"
 #include "ops/cli/postfix/postfix_limits.h"
+#include "ops/cli/postfix/postfix_maps.h"
 #include "ops/cli/postfix/postfix_milters.h"
 #include "ops/cli/postfix/postfix_names.h"
 #include "ops/cli/postfix/postfix_node.h"
@@ -39,20 +41,15 @@ void WriteNames(const PostfixContext& context) {
   const PostfixSettings& settings = context.settings;
   context.Take("mydomain");
   context.Take("myorigin");
-  std::string origin = settings.Value("myorigin");
-  if (origin.starts_with('/')) {  // Debian's /etc/mailname.
-    const std::optional<std::string> text = context.read(origin);
-    const std::vector<std::string> words = SplitPostfixList(text.value_or(""));
-    if (words.empty()) {
-      return context.notes.NotPossible(
-          settings.At("myorigin"),
-          format("{} can't be read: unqualified addresses such as root get the node's hostname",
-                 origin));
-    }
-    origin = words.front();
+  const std::optional<std::string> origin = PostfixOrigin(context);
+  if (!origin) {
+    return context.notes.NotPossible(
+        settings.At("myorigin"),
+        format("{} can't be read: unqualified addresses such as root get the node's hostname",
+               settings.Value("myorigin")));
   }
-  if (LowerAscii(origin) == LowerAscii(settings.Value("myhostname"))) return;
-  context.policy.Add(kNames, format("mail_name: {}", PostfixQuoted(origin)),
+  if (LowerAscii(*origin) == LowerAscii(settings.Value("myhostname"))) return;
+  context.policy.Add(kNames, format("mail_name: {}", PostfixQuoted(*origin)),
                      settings.At("myorigin"));
 }
 
@@ -94,6 +91,24 @@ void WriteSmtpUtf8(const PostfixContext& context) {
   if (!is_discarded && settings.IsOn("smtputf8_enable")) return;
   context.policy.AddField("Incoming mail.", "inbound", "smtputf8: false",
                           settings.At(is_discarded ? kDiscard : "smtputf8_enable"));
+}
+
+// A REDIRECT overrides the address maps, so they come last.
+void WriteRules(const PostfixContext& context, const PostfixClasses& classes,
+                const std::vector<PostfixServer>& servers, const std::string& postmaster,
+                PostfixMailRules* rules) {
+  const std::string hostname = LowerAscii(context.settings.Value("myhostname"));
+  const auto is_public = [](const PostfixServer& server) {
+    return server.accepts_untrusted && !std::ranges::all_of(server.addresses, IsLoopbackText);
+  };
+  const auto is_mail_domain = [&](std::string_view pattern) {
+    return !IsPostfixMachine(pattern.substr(pattern.starts_with('.') ? 1 : 0), hostname);
+  };
+  const bool has_incoming = std::ranges::any_of(servers, is_public) &&
+                            std::ranges::any_of(classes.patterns(), is_mail_domain);
+  ConvertPostfixHeaderChecks(context, servers, has_incoming, rules);
+  ConvertPostfixMaps(context, classes, postmaster, has_incoming, rules);
+  rules->Write();
 }
 
 // Settings that are evaluated along with others and have no line of their own in the policy.
@@ -268,15 +283,16 @@ PostfixImport ImportPostfix(const PostfixSource& source) {
 
   PostfixImport result;
   WriteNames(context);
-  WritePostfixPostmaster(context, source.postmaster);
+  const std::string postmaster = WritePostfixPostmaster(context, source.postmaster);
   WriteNotices(context);
   WriteSmtpUtf8(context);
   std::vector<PostfixServer> servers = ReadPostfixServers(context);
-  WritePostfixAccess(context, &servers);
   const PostfixClasses classes(context);
-  PostfixRouting routing(context, classes);
-  const bool accepts_untrusted = std::any_of(
-      servers.begin(), servers.end(), [](const auto& server) { return server.accepts_untrusted; });
+  PostfixMailRules rules(context);
+  WritePostfixAccess(context, classes, &servers, &rules);
+  WriteRules(context, classes, servers, postmaster, &rules);
+  PostfixRouting routing(context, classes, &rules);
+  const bool accepts_untrusted = std::ranges::any_of(servers, &PostfixServer::accepts_untrusted);
   const PostfixVerification verification = WritePostfixChecks(context, servers);
   result.hosted = WritePostfixDomains(context, classes, &routing,
                                       {accepts_untrusted, source.prefer_hosted, verification});

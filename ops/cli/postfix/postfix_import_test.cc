@@ -185,7 +185,7 @@ TEST(PostfixChecksTest, WhatATableNoLongerDoesIsReported) {
       "", {{"/senders", "a@x.example OK\nx.example 550 5.7.1 Go away\n*.y.example REJECT\n"}});
   EXPECT_TRUE(Has(imported.policy(), "senders: \"a@x.example\"\n  skip_blocklists: true"));
   EXPECT_TRUE(Has(imported.policy(), "text: \"Go away\""));
-  for (const char* const part : {"does not permit relaying", "only untrusted", "*.y.example"}) {
+  for (const char* const part : {"does not permit relaying", "*.y.example"}) {
     EXPECT_TRUE(Has(imported.Lost("smtpd_relay_restrictions"), part));
   }
 }
@@ -502,6 +502,146 @@ TEST(PostfixRoutesTest, DaneIsNotTurnedOffByTheGeneralLevel) {
       "smtp_tls_policy_maps = inline:{x.example=dane}");
   EXPECT_TRUE(Has(imported.policy(), "\"x.example\" next_hop: \"mx\" }"));
   EXPECT_FALSE(Has(imported.policy(), "outbound"));
+}
+
+bool Holds(const Imported& imported, std::string_view destination) {
+  return Has(imported.policy(), format("\"{}\" next_hop: \"held.invalid\"", destination));
+}
+
+TEST(PostfixRulesTest, AliasChainsAreFlattenedAndMayKeepTheirOwnAddress) {
+  const Imported imported(
+      "virtual_alias_maps = hash:/t", "",
+      {{"/t", "a@x.example b@x.example\nb@x.example b@x.example c@y.example\n"}});
+  EXPECT_TRUE(Has(imported.policy(),
+                  "recipients: \"a@x.example\"\n  recipients: \"b@x.example\"\n"
+                  "  redirect_to: \"b@x.example\"\n  redirect_to: \"c@y.example\"\n}"));
+  EXPECT_TRUE(imported.IsTaken("virtual_alias_maps"));
+}
+
+TEST(PostfixRulesTest, AnExpressionMayKeepTheLocalPart) {
+  const Imported imported("sender_canonical_maps = pcre:/t", "",
+                          {{"/t", "/^(.*)@x\\.example$/ ${1}@y.example\n"}});
+  EXPECT_TRUE(Has(imported.policy(), "senders: \"x.example\"\n  rewrite_sender: \"@y.example\""));
+}
+
+TEST(PostfixRulesTest, MapsThatAlsoAffectedIncomingMailAreReported) {
+  for (const auto& [name, value] : {std::pair("always_bcc", "a@x.example"),
+                                    {"virtual_alias_maps", "inline:{a@corp.example=b@x.example}"},
+                                    {"sender_canonical_maps", "static:a@x.example"},
+                                    {"header_checks", "static:{BCC a@x.example}"}}) {
+    const std::string line = format("{} = {}", name, value);
+    EXPECT_TRUE(Has(WithNetworks(line).Lost(name), "incoming mail")) << line;
+    EXPECT_TRUE(Imported(line).IsTaken(name)) << line;
+  }
+}
+
+TEST(PostfixRulesTest, WhatKeptMailFromItsRecipientsAndHasNoRuleHoldsIt) {
+  struct Row {
+    const char* line;
+    const char* table;
+    std::string_view held;
+  };
+  for (const Row& row : std::initializer_list<Row>{
+           {"virtual_alias_maps = mysql:/t", "", "*"},
+           {"virtual_alias_maps = pcre:/t", "!/@x\\.example$/ qa@x.example", "*"},
+           {"virtual_alias_maps = pcre:/t", "/^(a|b)@x\\.example$/ qa@y.example", "x.example"},
+           {"virtual_alias_maps = pcre:/t", "/^a|b@x\\.example$/ qa@y.example", "*"},
+           {"virtual_alias_maps = hash:/t", "a@x.example not@an@address", "a@x.example"},
+           {"virtual_alias_maps = static:null@localhost\nmydestination = localhost\nalias_maps = "
+            "hash:/t",
+            "null: /dev/null", "*"},
+           {"relocated_maps = hash:/t", "a@x.example b@y.example", "a@x.example"},
+           {"header_checks = pcre:/t", "/^Subject: a b/ HOLD", "*"},
+           {"header_checks = pcre:/t", "/^To:.*@x/ DUNNO\n/^To:/ REDIRECT qa@x.example", "*"},
+           {"smtpd_recipient_restrictions = hash:/t", "x.example HOLD", "x.example"},
+           {"smtpd_recipient_restrictions = ldap:/t", "", "*"},
+           {"transport_maps = pcre:/t", "!/@x\\.example$/ discard:", "*"},
+           {"transport_maps = hash:/t", "a@x.example error:gone", "a@x.example"},
+           {"default_transport = local", "", "*"},
+           {"defer_transports = smtp", "", "*"}}) {
+    const Imported imported(row.line, "", {{"/t", row.table}});
+    EXPECT_TRUE(Holds(imported, row.held)) << row.line << imported.policy();
+    EXPECT_EQ(Holds(imported, "*"), row.held == "*") << row.line;
+  }
+  EXPECT_FALSE(
+      Holds(Imported("header_checks = pcre:/t", "", {{"/t", "/^Subject: ad/ REJECT"}}), "*"));
+  EXPECT_FALSE(Holds(Imported("smtpd_recipient_restrictions = permit_mynetworks ldap:/t"), "*"));
+}
+
+TEST(PostfixRulesTest, HoldingAllMailIncludesNarrowerRoutes) {
+  const Imported imported(
+      "canonical_maps = ldap:/t\ntransport_maps = inline:{x.example=smtp:[hop.example]}");
+  EXPECT_TRUE(Holds(imported, "x.example"));
+  EXPECT_TRUE(Has(imported.policy(), "# To send it: next_hop: \"[hop.example]\""));
+}
+
+TEST(PostfixRulesTest, AliasesBeyondTheLimitOfRulesAreHeld) {
+  std::string table;
+  for (int i = 1000; i < 3000; ++i) table += format("{0}@x.example {0}@y.example\n", i);
+  const Imported imported("virtual_alias_maps = hash:/t", "", {{"/t", table}});
+  EXPECT_FALSE(Holds(imported, "1999@x.example"));
+  EXPECT_TRUE(Holds(imported, "2000@x.example"));
+  EXPECT_TRUE(Holds(imported, "x.example"));
+  EXPECT_FALSE(Holds(imported, "*"));
+}
+
+TEST(PostfixRulesTest, ADomainInOneTableDoesNotHideALocalPartInAnother) {
+  const Imported imported("smtpd_sender_restrictions = inline:{all@=REJECT} inline:{x.example=OK}");
+  EXPECT_TRUE(Has(imported.policy(), "restrictions\"\n  senders: \"all@\"\n  reject: true"));
+}
+
+TEST(PostfixRulesTest, AnOkForARecipientTrustsOnlyMynetworks) {
+  const Imported imported(
+      "mynetworks = 10.0.0.0/8\nsmtpd_relay_restrictions = inline:{a@x.example=OK} reject\n"
+      "smtpd_client_restrictions = inline:{192.0.2.1=OK}");
+  EXPECT_EQ(imported.Trusted(), "10.0.0.0/8");
+  EXPECT_TRUE(
+      Has(imported.policy(), "recipients: \"*\"\n  recipients: \"!a@x.example\"\n  reject: true"));
+}
+
+TEST(PostfixRulesTest, HeaderChecksOfTheSubmissionPortAreForUsers) {
+  const Imported imported(
+      "",
+      "587 inet n - n - - smtpd -o smtpd_sasl_auth_enable=yes -o cleanup_service_name=own\n"
+      " -o smtpd_client_restrictions=permit_sasl_authenticated,reject\n"
+      "own unix n - n - 0 cleanup -o header_checks=pcre:/t",
+      {{"/t", "/^\\s*Received:.*/ IGNORE\n/^Date:/ IGNORE\n/^X-A: b/ IGNORE\n"}});
+  EXPECT_TRUE(
+      Has(imported.policy(), "users: \"*\"\n  remove_headers: \"Received\"\n  hide_client: true"));
+  EXPECT_TRUE(Has(imported.Lost("header_checks"), "Date"));
+  EXPECT_TRUE(Has(imported.Lost("header_checks"), "/t:3"));
+}
+
+TEST(PostfixRoutesTest, AFallbackHasItsOwnLogin) {
+  const Imported imported(
+      "relayhost = [a.example], [b.example]:587, [c.example]\nsmtp_sasl_auth_enable = yes\n"
+      "smtp_sasl_password_maps = inline:{b.example=anna:secret}");
+  EXPECT_TRUE(Has(imported.policy(), "fallback { next_hop: \"[b.example]\" port: 587\n  login {"));
+  EXPECT_TRUE(Has(imported.Lost("relayhost"), "further hosts"));
+  EXPECT_TRUE(Has(Imported("relayhost = [a.example], [b..example]").policy(), "[a.example]"));
+}
+
+TEST(PostfixRoutesTest, TwoHostsCanBeAPrimary) {
+  const Imported imported = WithNetworks(
+      "relay_transport = smtp:[a.example],[b.example]:26\n"
+      "smtpd_recipient_restrictions = reject_unverified_recipient");
+  EXPECT_EQ(imported.result().hosted.to_verify, std::vector<std::string>{"corp.example"});
+}
+
+TEST(PostfixNodeTest, OldDevicesNeedAnExplicitSetting) {
+  const auto with = [](std::string_view line) {
+    return WithNetworks(format("smtpd_sasl_auth_enable = yes\nsmtpd_tls_cert_file = /c\n{}", line))
+        .node_file();
+  };
+  EXPECT_TRUE(
+      Has(with("smtpd_tls_auth_only = no"), "SUBMISSION plaintext_auth_from: \"10.0.0.0/8\" }"));
+  EXPECT_TRUE(Has(with("smtpd_tls_protocols = !SSLv2, !SSLv3"), "allow_legacy_tls"));
+  for (const char* const line : {"", "smtpd_tls_protocols = >=TLSv1.1",
+                                 "smtpd_tls_protocols = TLSv1.2", "smtpd_tls_protocols = !TLSv1",
+                                 "smtpd_tls_auth_only = no\nsmtpd_tls_security_level = encrypt"}) {
+    EXPECT_FALSE(Has(with(line), "plaintext_auth_from")) << line;
+    EXPECT_FALSE(Has(with(line), "allow_legacy_tls")) << line;
+  }
 }
 
 TEST(PostfixNodeTest, AHostNameInInetInterfacesStandsForItsOwnAddresses) {

@@ -17,21 +17,10 @@ struct Group {
 // postconf(5).
 constexpr Group kGroups[] = {
     {PostfixVerdict::kNotPossible,
-     "address rewriting is not supported: mail is relayed with its original addresses",
-     "canonical_maps masquerade_domains recipient_canonical_maps sender_canonical_maps "
-     "smtp_generic_maps"},
-    {PostfixVerdict::kNotPossible,
-     "aliases are not imported: for hosted domains, use `holdfast recipients import --aliases`",
-     "virtual_alias_maps virtual_maps"},
-    {PostfixVerdict::kNotPossible,
-     "relocated addresses are not reported: mail is relayed to the old address", "relocated_maps"},
-    {PostfixVerdict::kNotPossible, "automatic BCC copies are not supported",
-     "always_bcc recipient_bcc_maps sender_bcc_maps"},
-    {PostfixVerdict::kNotPossible,
      "content inspection is not supported: no mail is refused, changed or marked by these checks",
-     "body_checks header_checks message_reject_characters message_strip_characters "
+     "message_reject_characters message_strip_characters "
      "milter_header_checks mime_header_checks nested_header_checks smtp_body_checks "
-     "smtp_header_checks smtp_mime_header_checks smtp_nested_header_checks"},
+     "smtp_mime_header_checks smtp_nested_header_checks"},
     {PostfixVerdict::kNotPossible,
      "SMTP content filters are not supported, so this mail is not filtered: add the filter to "
      "`milters`",
@@ -41,9 +30,8 @@ constexpr Group kGroups[] = {
      "smtpd_milter_maps"},
     {PostfixVerdict::kNoMeaning, "no service uses it",
      "maps_rbl_domains non_smtpd_milters postscreen_dnsbl_sites smtpd_milters"},
-    {PostfixVerdict::kNotPossible,
-     "fallback relays are not supported: mail is deferred if the next hop fails",
-     "best_mx_transport fallback_relay smtp_fallback_relay"},
+    {PostfixVerdict::kNotPossible, "mail is deferred if this relay is itself the best MX host",
+     "best_mx_transport"},
     {PostfixVerdict::kNotPossible,
      "clients cannot authenticate with a certificate: trust their network, or create a user",
      "relay_clientcerts smtpd_tls_ask_ccert smtpd_tls_req_ccert"},
@@ -67,9 +55,6 @@ constexpr Group kGroups[] = {
     {PostfixVerdict::kNotPossible,
      "add denied clients to `inbound_checks`, and permitted ones to `blocklist_exceptions`",
      "postscreen_access_list"},
-    {PostfixVerdict::kNotPossible,
-     "this mail is delivered at once: use `holdfast destination pause` to defer it",
-     "defer_transports"},
     {PostfixVerdict::kNotPossible,
      "DNS cannot be disabled; /etc/hosts is used only for hosts that a route names",
      "disable_dns_lookups smtp_dns_support_level"},
@@ -100,15 +85,15 @@ constexpr Group kGroups[] = {
      "reset_owner_alias stale_lock_time strict_mailbox_ownership sun_mailtool_compatibility "
      "virtual_delivery_status_filter virtual_gid_maps virtual_mailbox_base "
      "virtual_mailbox_limit virtual_mailbox_lock virtual_minimum_uid virtual_uid_maps"},
-    {PostfixVerdict::kNoMeaning, "addresses are not rewritten",
-     "allow_untrusted_routing append_at_myorigin canonical_classes domain_to_ascii "
+    {PostfixVerdict::kNoMeaning, "rules have no such option",
+     "allow_untrusted_routing append_at_myorigin domain_to_ascii "
      "empty_address_default_transport_maps_lookup_key "
      "empty_address_local_login_sender_maps_lookup_key empty_address_recipient "
      "empty_address_relayhost_maps_lookup_key enable_original_recipient "
-     "header_address_token_limit local_header_rewrite_clients masquerade_classes "
-     "masquerade_exceptions propagate_unmatched_extensions recipient_canonical_classes "
+     "header_address_token_limit "
+     "propagate_unmatched_extensions "
      "relocated_prefix_enable remote_header_rewrite_domain resolve_dequoted_address "
-     "resolve_null_domain resolve_numeric_domain sender_canonical_classes swap_bangpath "
+     "resolve_null_domain resolve_numeric_domain swap_bangpath "
      "virtual_alias_address_length_limit virtual_alias_expansion_limit "
      "virtual_alias_recursion_limit"},
     {PostfixVerdict::kNoMeaning, "LMTP routes use the SMTP client's settings",
@@ -358,7 +343,8 @@ constexpr Group kGroups[] = {
     {PostfixVerdict::kNoMeaning, "applies only to REQUIRETLS and TLS reports",
      "requiretls_esmtp_header requiretls_redact_dsn smtp_requiretls_policy "
      "smtp_tlsrpt_skip_reused_handshakes smtp_tlsrpt_socket_name tls_required_enable"},
-    {PostfixVerdict::kNoMeaning, "SMTP AUTH always requires TLS, and the mechanism is negotiated",
+    {PostfixVerdict::kNoMeaning,
+     "SMTP AUTH requires TLS by default, and the mechanism is negotiated",
      "broken_sasl_auth_clients send_cyrus_sasl_authzid smtp_sasl_auth_cache_name "
      "smtp_sasl_auth_cache_time smtp_sasl_auth_soft_bounce smtp_sasl_security_options "
      "smtp_sasl_tls_security_options smtp_sasl_tls_verified_security_options smtp_sasl_type "

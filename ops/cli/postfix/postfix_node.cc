@@ -89,6 +89,43 @@ class NodeWriter {
     return is_key;
   }
 
+  static bool RequiresTls(const PostfixServer& server) {
+    const PostfixSettings& own = server.settings;
+    return server.implicit_tls || own.Lists("smtpd_tls_security_level", "encrypt") ||
+           (own.Value("smtpd_tls_security_level").empty() && own.IsOn("smtpd_enforce_tls"));
+  }
+
+  // Postfix allows this and TLS 1.0 by default, but only an explicit setting is converted.
+  std::string PlaintextAuth(const PostfixServer& server) const {
+    const PostfixEntry at = server.settings.At("smtpd_tls_auth_only");
+    if (!server.settings.IsOn("smtpd_sasl_auth_enable") || server.settings.IsOn(at.name) ||
+        RequiresTls(server))
+      return "";
+    std::string fields;
+    for (const std::string& network : server.mynetworks) {
+      if (at.line > 0 && server.accepts_users)
+        fields += format(" plaintext_auth_from: {}", PostfixQuoted(network));
+    }
+    context_.notes.NotPossible(at, format("SMTP AUTH now requires TLS{}: add the networks of "
+                                          "devices without TLS to plaintext_auth_from",
+                                          fields.empty() ? "" : " outside mynetworks"));
+    return fields;
+  }
+
+  std::string LegacyTls(const PostfixServer& server) const {
+    const PostfixEntry at = server.settings.At(RequiresTls(server) ? "smtpd_tls_mandatory_protocols"
+                                                                   : "smtpd_tls_protocols");
+    if (at.line == 0) return "";
+    context_.notes.Taken(at);
+    const std::string protocols = server.settings.Value(at.name);
+    if (AllowsTls1(protocols, 0)) return " allow_legacy_tls: true";
+    if (AllowsTls1(protocols, 1)) {
+      context_.notes.NotPossible(
+          at, "TLS 1.1 is now refused: allow_legacy_tls allows it, together with TLS 1.0");
+    }
+    return "";
+  }
+
   void WriteListeners(const PostfixServer& server) {
     const PostfixSettings& own = server.settings;
     for (const std::string_view name :
@@ -97,8 +134,10 @@ class NodeWriter {
       context_.Take(name);
       context_.With(own).Take(name);
     }
+    const std::string plaintext_auth = PlaintextAuth(server);
     std::string fields = server.accepts_untrusted ? " roles: MX" : "";
-    if (!server.accepts_untrusted || (server.accepts_users && has_tls_)) {
+    if (!server.accepts_untrusted || (server.accepts_users && has_tls_) ||
+        !plaintext_auth.empty()) {
       fields += " roles: SUBMISSION";
     }
     if (server.requires_auth) fields += " ignore_trusted_networks: true";
@@ -107,6 +146,8 @@ class NodeWriter {
     } else if (has_tls_ && own.Lists("smtpd_tls_security_level", "none")) {
       fields += " tls: NONE";
     }
+    if (has_tls_ && !fields.ends_with("NONE")) fields += LegacyTls(server);
+    fields += plaintext_auth;
     for (const std::string_view name : {"smtpd_tls_mandatory_protocols", "smtpd_tls_protocols"}) {
       if (!RequiresTls13(own.Value(name))) continue;
       context_.notes.NotPossible(own.At(name), "a listener also accepts TLS 1.2");

@@ -7,6 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "ops/cli/postfix/postfix_access_table.h"
 
 namespace holdfast::cli {
 namespace {
@@ -131,6 +132,21 @@ bool HidesPermit(const PostfixTables& tables, std::string_view field) {
          });
 }
 
+// Refusals by client or sender are a spam filter, which must not stop all mail.
+PostfixKeys UnknownRecipients(const PostfixTables& tables, std::string_view field) {
+  const bool by_recipient = field == "recipients";
+  PostfixKeys keys;
+  if (by_recipient && !tables.problems.empty()) keys["*"] = true;
+  for (const PostfixEntry& line : tables.lost) {
+    const std::string word = PostfixActionWord(line.value);
+    if (word == "hold" || word == "redirect" ||
+        (by_recipient && StartsWithAny(word, {"reject", "defer", "discard", "4", "5"}))) {
+      keys[by_recipient ? ScopeOfPostfixLine(line) : "*"] = true;
+    }
+  }
+  return keys;
+}
+
 // Turns the text of restriction lists into rules.
 class RuleCompiler {
  public:
@@ -242,7 +258,7 @@ class RuleCompiler {
 
   // The right-hand side of an access(5) table.
   PostfixRule Action(const std::string& text) {
-    const std::string word = LowerAscii(text.substr(0, text.find_first_of(" \t")));
+    const std::string word = PostfixActionWord(text);
     if (word == "ok" || PostfixNumber(text)) return RuleOf(RuleKind::kPermit);
     if (word == "dunno" || word == "defer_if_reject") return RuleOf(RuleKind::kSkip);
     if (word == "reject" || word == "defer" || word == "defer_if_permit" || PostfixNumber(word)) {
@@ -250,12 +266,14 @@ class RuleCompiler {
       if (word == "reject") rule.defers = IsTemporary("access_map_reject_code");
       return rule;
     }
-    // Such mail did not go on to its recipient.
-    if (word == "discard" || word == "hold" || word == "redirect") {
-      Missing(format("{} (such mail is refused instead)", word));
-      return RejectionOf(word == "discard" ? "reject" : "defer");
+    const bool diverts = word == "discard" || word == "hold" || word == "redirect";
+    if (diverts || word == "bcc" || word == "prepend") {
+      PostfixRule rule =
+          diverts ? RejectionOf(word == "discard" ? "reject" : "defer") : PostfixRule();
+      rule.action = word == "discard" || word == "hold" ? word : text;
+      return rule;
     }
-    for (const std::string_view other : {"bcc", "filter", "info", "prepend", "warn"}) {
+    for (const std::string_view other : {"filter", "info", "warn"}) {
       if (word == other) return Missing(word);
     }
     return List(text);
@@ -288,9 +306,12 @@ class RuleCompiler {
     for (const auto& [known, field] : kAccessTables) {
       if (word == known) rule.field = field;
     }
-    if (rule.field != "clients" && RejectsByDefault(tables)) {
+    const bool has_keys = rule.field == "senders" || rule.field == "recipients";
+    const bool is_allow_list = rule.field != "clients" && RejectsByDefault(tables);
+    if (is_allow_list && !(has_keys && tables.lost.empty() && Sees(rule.field))) {
       return Missing(format("{} (assumed to refuse all mail)", text), RuleKind::kReject);
     }
+    rule.unknown = UnknownRecipients(tables, rule.field);
     rule.hides_permit = HidesPermit(tables, rule.field);
     if (rule.field.empty() || !tables.problems.empty()) {
       Missing(text);
@@ -302,7 +323,25 @@ class RuleCompiler {
     rule.at = context_.settings.At(setting_);
     ReadRows(tables, &rule);
     if (rule.field == "clients") IndexClients(&rule);
-    return rule;
+    if (has_keys) IndexKeys(tables.lost.empty(), &rule);
+    if (!is_allow_list) return rule;
+    PostfixRule closed =
+        Missing(format("{} for untrusted clients (assumed to refuse all their mail)", text),
+                RuleKind::kReject);
+    closed.rules.push_back(std::move(rule));
+    return closed;
+  }
+
+  void IndexKeys(bool is_complete, PostfixRule* rule) const {
+    rule->delimiters = context_.settings.Value("recipient_delimiter");
+    for (const auto& [action, list] : ConvertPostfixAccessTable(context_, *rule)) {
+      for (const auto& [key, is_entry] : list.entries) {
+        if (is_entry) rule->keys.emplace(key, action);
+      }
+    }
+    for (const auto& [entry, action] : rule->rows) {
+      if (is_complete && !entry.is_literal && entry.name == "*") rule->keys.emplace("*", action);
+    }
   }
 
   void ReadRows(const PostfixTables& tables, PostfixRule* rule) {
@@ -316,7 +355,8 @@ class RuleCompiler {
         const auto same = std::find_if(
             rule->actions.begin(), rule->actions.end(), [&action](const PostfixRule& one) {
               return one.kind != RuleKind::kList && one.kind == action.kind &&
-                     one.text == action.text && one.defers == action.defers;
+                     one.text == action.text && one.defers == action.defers &&
+                     one.action == action.action;
             });
         known = positions.emplace(entry.value, same - rule->actions.begin()).first;
         if (same == rule->actions.end()) rule->actions.push_back(std::move(action));
@@ -500,8 +540,17 @@ bool PostfixRestrictions::InMynetworks(const node::Network& client) const {
 
 RuleKind PostfixRestrictions::Evaluate(const PostfixRule& rule, const PostfixRequest& request,
                                        bool warn_only,
-                                       std::vector<PostfixEntry>* blocklists) const {
+                                       std::vector<const PostfixRule*>* reached) const {
   warn_only |= rule.warn_only;
+  if (reached != nullptr && (!warn_only || !rule.action.empty())) reached->push_back(&rule);
+  if (!request.recipient.empty() && rule.kind != RuleKind::kList) {
+    if (!rule.action.empty()) return RuleKind::kSkip;
+    const PostfixRule* const next =
+        rule.rules.empty()
+            ? rule.ActionFor(rule.field == "senders" ? request.sender : request.recipient)
+            : &rule.rules.front();
+    if (next != nullptr) return Evaluate(*next, request, warn_only, reached);
+  }
   const auto permit_if = [](bool holds) { return holds ? RuleKind::kPermit : RuleKind::kSkip; };
   const auto reject_if = [warn_only](bool holds) {
     return holds && !warn_only ? RuleKind::kReject : RuleKind::kSkip;
@@ -530,11 +579,9 @@ RuleKind PostfixRestrictions::Evaluate(const PostfixRule& rule, const PostfixReq
       const size_t row = rule.rows.front().first.is_literal
                              ? matches.front()
                              : *std::min_element(matches.begin(), matches.end());
-      return Evaluate(rule.actions[rule.rows[row].second], request, warn_only, blocklists);
+      return Evaluate(rule.actions[rule.rows[row].second], request, warn_only, reached);
     }
     case RuleKind::kBlocklist:
-      if (blocklists != nullptr && !warn_only) blocklists->push_back(rule.at);
-      return RuleKind::kSkip;
     case RuleKind::kRequirement:
     case RuleKind::kVerifyRecipient:
       return RuleKind::kSkip;
@@ -542,7 +589,7 @@ RuleKind PostfixRestrictions::Evaluate(const PostfixRule& rule, const PostfixReq
       break;
   }
   for (const PostfixRule& member : rule.rules) {
-    const RuleKind result = Evaluate(member, request, warn_only, blocklists);
+    const RuleKind result = Evaluate(member, request, warn_only, reached);
     if (result != RuleKind::kSkip) return result;
   }
   return RuleKind::kSkip;
@@ -560,8 +607,54 @@ const PostfixEntry* PostfixRestrictions::Refusal(const PostfixRequest& request) 
 
 std::vector<PostfixEntry> PostfixRestrictions::Blocklists(const PostfixRequest& request) const {
   std::vector<PostfixEntry> blocklists;
-  for (const List& list : lists_) Evaluate(list.rule, request, false, &blocklists);
+  std::vector<const PostfixRule*> reached;
+  for (const List& list : lists_) Evaluate(list.rule, request, false, &reached);
+  for (const PostfixRule* const rule : reached) {
+    if (rule->kind == RuleKind::kBlocklist) blocklists.push_back(rule->at);
+  }
   return blocklists;
+}
+
+PostfixOutcome PostfixRestrictions::Outcome(const PostfixRequest& request) const {
+  PostfixOutcome outcome;
+  std::string redirect;  // The last one counts.
+  for (const List& list : lists_) {
+    PostfixRequest then = request;
+    then.authenticated &= !list.before_auth;
+    std::vector<const PostfixRule*> reached;
+    const RuleKind result = Evaluate(list.rule, then, false, &reached);
+    if (result == RuleKind::kReject || result == RuleKind::kError) {
+      const PostfixRule& last = *reached.back();
+      return {true, {{last.defers ? "defer" : "reject " + last.text, list.at}}, {}};
+    }
+    for (const PostfixRule* const rule : reached) {
+      if (PostfixActionWord(rule->action) == "redirect")
+        outcome.actions.erase(std::exchange(redirect, rule->action));
+      if (!rule->action.empty()) outcome.actions.emplace(rule->action, list.at);
+      if (!rule->unknown.empty()) outcome.incomplete.emplace_back(rule, list.at);
+    }
+  }
+  return outcome;
+}
+
+std::vector<const PostfixRule*> PostfixRestrictions::Tables(std::string_view field) const {
+  std::vector<const PostfixRule*> all;
+  all.reserve(lists_.size());
+  for (const List& list : lists_) all.push_back(&list.rule);
+  for (size_t i = 0; i < all.size(); ++i) {
+    for (const PostfixRule& member : all[i]->rules) all.push_back(&member);
+    for (const PostfixRule& action : all[i]->actions) all.push_back(&action);
+  }
+  std::erase_if(all, [&](const PostfixRule* rule) { return rule->field != field; });
+  return all;
+}
+
+const PostfixRule* PostfixRule::ActionFor(std::string_view key) const {
+  if (keys.empty()) return nullptr;
+  for (const std::string& wider : WiderPostfixKeys(std::string(key), delimiters)) {
+    if (const auto found = keys.find(wider); found != keys.end()) return &actions[found->second];
+  }
+  return nullptr;
 }
 
 void TellUnusedPostfixRestrictions(const PostfixContext& context) {

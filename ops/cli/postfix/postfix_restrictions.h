@@ -6,6 +6,7 @@
 // recipient's domain are evaluated. DNS blocklists are collected. The others never permit, and
 // reject only if they reject by default. Of these, access tables and checks of names are left to
 // postfix_checks.h, and the rest, such as policy services, are noted as not possible.
+// For our own clients, tables of senders and recipients are evaluated too.
 // Threads: thread-compatible. Pure.
 // Limits:  restrictions beyond the first 500 of a server, with classes expanded, reject.
 #pragma once
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "ops/cli/postfix/postfix_networks.h"
+#include "ops/cli/postfix/postfix_rules.h"
 #include "ops/cli/postfix/postfix_servers.h"
 
 namespace holdfast::cli {
@@ -28,6 +30,9 @@ struct PostfixRequest {
   node::Network client;
   bool to_relay_domain = false;  // One that permit_auth_destination permits.
   bool authenticated = false;    // Implies TLS. Other clients use TLS only if it is implicit.
+  // Keys as in postfix_rules.h, for a client to which rules apply. Otherwise empty.
+  std::string_view sender = {};
+  std::string_view recipient = {};
 };
 
 // A restriction, a list of them, or an access table.
@@ -50,18 +55,33 @@ struct PostfixRule {
   };
   Kind kind = Kind::kSkip;
   bool warn_only = false;
-  std::vector<PostfixRule> rules;  // The members of a list.
+  std::vector<PostfixRule> rules;  // Of a list; for kReject, a table that it stands for.
   PostfixNetworkIndex clients;     // Positions in `rows`.
   PostfixEntry at;  // The setting that names it. For kBlocklist, "zone=filter" is the value.
   // For kReject the reply, for kRequirement its name in the policy, for a table the restriction.
   std::string text;
   bool defers = false;        // It rejects with 4xx.
   bool hides_permit = false;  // A part that is not imported may permit mail.
+  // PREPEND, BCC, REDIRECT, HOLD or DISCARD with its text. `kind` is for untrusted clients.
+  std::string action;
 
   // An access table of any kind.
   std::string field;  // The list of an inbound check that it corresponds to.
   std::vector<std::pair<PostfixEntry, size_t>> rows;  // With positions in `actions`.
   std::vector<PostfixRule> actions;
+
+  // A table of senders or recipients.
+  std::map<std::string, size_t> keys;  // With positions in `actions`.
+  std::string delimiters;
+  PostfixKeys unknown;  // Recipients from whom a part that is not imported may keep mail.
+  const PostfixRule* ActionFor(std::string_view key) const;  // Null: no entry.
+};
+
+// What happens to the request of one of our own clients. Each part comes with its list.
+struct PostfixOutcome {
+  bool is_refused = false;
+  std::map<std::string, PostfixEntry> actions;                          // As in an access table.
+  std::vector<std::pair<const PostfixRule*, PostfixEntry>> incomplete;  // Tables with `unknown`.
 };
 
 class PostfixRestrictions {
@@ -79,6 +99,9 @@ class PostfixRestrictions {
   const PostfixEntry* Refusal(const PostfixRequest& request) const;
   // The blocklists that can refuse the request, each as in PostfixRule.
   std::vector<PostfixEntry> Blocklists(const PostfixRequest& request) const;
+  PostfixOutcome Outcome(const PostfixRequest& request) const;
+  // The access tables of "senders" or "recipients".
+  std::vector<const PostfixRule*> Tables(std::string_view field) const;
   bool InMynetworks(const node::Network& client) const;
   // Every network on which a result can depend.
   const std::vector<PostfixNamedNetwork>& networks() const { return networks_; }
@@ -87,10 +110,10 @@ class PostfixRestrictions {
  private:
   void ReadMynetworks(const PostfixContext& context);
   void RequireTls(const PostfixContext& context, const PostfixServer& server);
-  // kPermit, kReject, kError, or kSkip for no decision. Adds the lists that it passes to
-  // `blocklists`, unless that is null.
+  // kPermit, kReject, kError, or kSkip for no decision. Adds the rules that it reaches to
+  // `reached`, unless that is null.
   PostfixRule::Kind Evaluate(const PostfixRule& rule, const PostfixRequest& request, bool warn_only,
-                             std::vector<PostfixEntry>* blocklists) const;
+                             std::vector<const PostfixRule*>* reached) const;
 
   bool implicit_tls_;
   PostfixNetworkIndex mynetworks_;

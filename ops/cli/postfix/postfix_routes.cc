@@ -11,6 +11,8 @@ namespace {
 // The -o options of a transport that its routes reflect.
 constexpr std::string_view kRouteOptions[] = {"myhostname",
                                               "smtp_enforce_tls",
+                                              "smtp_fallback_relay",
+                                              "fallback_relay",
                                               "smtp_helo_name",
                                               "smtp_sasl_auth_enable",
                                               "smtp_sasl_password_maps",
@@ -101,13 +103,33 @@ std::string PostfixRoutes::Fields(const std::string& pattern, const std::string&
   const PostfixSettings settings =
       service == nullptr ? context_.settings : context_.settings.With(service->overrides);
   transports_used_.insert(delivery.transport);
-  if (delivery.hop.others > 0) {
+  if (settings.Lists("defer_transports", LowerAscii(delivery.transport))) {
     context_.notes.NotPossible(
-        from, "a route has one next hop: the others are not tried when it is unavailable");
+        settings.At("defer_transports"),
+        "this mail is held: import without the setting, and use `holdfast destination pause`");
+    return std::string(kPostfixHeld);
   }
-  return context_.transports.CommandOf(delivery.transport) == "lmtp"
-             ? LmtpFields(settings, delivery.hop, from)
-             : SmtpFields(settings, pattern, sender, delivery.hop, from);
+  const bool is_lmtp = context_.transports.CommandOf(delivery.transport) == "lmtp";
+  const auto fields_of = [&](const PostfixHop& hop, const PostfixEntry& at) {
+    return is_lmtp ? LmtpFields(settings, hop, at) : SmtpFields(settings, pattern, sender, hop, at);
+  };
+  std::string fields = fields_of(delivery.hop, from);
+  std::vector<std::string> others = delivery.hop.others;
+  const PostfixEntry at = others.empty() ? settings.At("smtp_fallback_relay") : from;
+  for (const std::string& hop : SplitPostfixList(settings.Value("smtp_fallback_relay"))) {
+    if (!is_lmtp && hop != delivery.hop.text) others.push_back(hop);
+  }
+  if (others.empty() || fields == kPostfixHeld) return fields;
+  if (others.size() > 1)
+    context_.notes.NotPossible(at, "a route has one fallback: further hosts are not tried");
+  const std::string second = fields_of(ReadPostfixHop(others.front()), at);
+  if (second == kPostfixHeld) return fields;
+  std::string both = format("{}{}{} }}", fields, kPostfixFallback, second);
+  // An invalid fallback must not take its route with it.
+  const auto policy = node::ReadPolicy(format("routes {{ destination: \"*\" {} }}", both));
+  if (policy.ok()) return both;
+  context_.notes.NotPossible(at, policy.problems.front().text);
+  return fields;
 }
 
 std::string PostfixRoutes::LmtpFields(const PostfixSettings& settings, PostfixHop hop,

@@ -17,12 +17,14 @@ namespace holdfast::cli {
 
 // The fields of a route that sends nothing. Its host never exists, so mail waits until it expires.
 inline constexpr std::string_view kPostfixHeld = "next_hop: \"held.invalid\"";
+// Begins the last field of a route that has a fallback.
+inline constexpr std::string_view kPostfixFallback = "\n  fallback { ";
 
 class PostfixRoutes {
  public:
   explicit PostfixRoutes(const PostfixContext& context);
 
-  // All but `destination` and `sender`, with a second line if there is a login. kPostfixHeld if no
+  // All but `destination` and `sender`, with lines for a login and a fallback. kPostfixHeld if no
   // route is as strict as Postfix was. Notes every difference; `from` names the next hop.
   std::string Fields(const std::string& pattern, const std::string& sender,
                      const PostfixDelivery& delivery, const PostfixEntry& from);

@@ -21,6 +21,7 @@ struct PostfixServer {
   bool accepts_untrusted = false;  // For the relay domains.
   bool accepts_users = false;      // After SMTP AUTH, for any domain.
   bool requires_auth = false;      // It refuses every client that has not authenticated.
+  std::vector<std::string> mynetworks = {};
 };
 
 // Without a master.cf there is one server, on port 25.

@@ -27,6 +27,7 @@ constexpr std::pair<std::string_view, std::string_view> kDefaults[] = {
     {"lmtp_tcp_port", "24"},
     {"local_recipient_maps", "proxy:unix:passwd.byname $alias_maps"},
     {"local_transport", "local:$myhostname"},
+    {"masquerade_classes", "envelope_sender, header_sender, header_recipient"},
     {"message_size_limit", "10240000"},
     {"mydestination", "$myhostname, localhost.$mydomain, localhost"},
     {"mynetworks_style", "${{$compatibility_level} <level {2} ? {subnet} : {host}}"},
@@ -216,7 +217,10 @@ PostfixSettings PostfixSettings::With(const std::vector<PostfixEntry>& overrides
 const PostfixEntry* PostfixSettings::Find(std::string_view name) const {
   if (const auto own = own_.find(name); own != own_.end()) return &own->second;
   const auto found = main_->find(name);
-  return found == main_->end() ? nullptr : &found->second;
+  if (found != main_->end()) return &found->second;
+  // The older names of two settings.
+  if (name == "smtp_fallback_relay") return Find("fallback_relay");
+  return name == "virtual_alias_maps" ? Find("virtual_maps") : nullptr;
 }
 
 PostfixEntry PostfixSettings::At(std::string_view name) const {

@@ -35,7 +35,8 @@ bool ReadExpression(std::string_view line, std::string* pattern, std::string* re
 
 class Reader {
  public:
-  explicit Reader(const ReadPostfixFile& read) : read_(read) {}
+  explicit Reader(const ReadPostfixFile& read, bool keeps_expressions = false)
+      : read_(read), keeps_expressions_(keeps_expressions) {}
 
   void Table(std::string_view text, PostfixTables* tables) {
     while (text.starts_with("proxy:")) text.remove_prefix(6);
@@ -44,7 +45,8 @@ class Reader {
     const std::string path(text.substr(std::min(colon + 1, text.size())));
     if (type == "inline") return Inline(path, tables);
     if (type == "static") {
-      tables->entries.push_back({"*", std::string(WithoutBraces(path)), std::string(text), 0});
+      tables->entries.push_back(
+          {keeps_expressions_ ? "" : "*", std::string(WithoutBraces(path)), std::string(text), 0});
       return;
     }
     const bool is_expression = type == "regexp" || type == "pcre" || type == "pcre2";
@@ -65,10 +67,11 @@ class Reader {
       const bool is_conditional = conditions > 0;
       if (word == "endif" && is_conditional) --conditions;
       if (is_conditional || (is_expression && !Expression(&entry))) {
+        if (is_expression) SplitAtResult(&entry);
         tables->lost.push_back(std::move(entry));
         continue;
       }
-      entry.name = LowerAscii(entry.name);
+      if (!keeps_expressions_) entry.name = LowerAscii(entry.name);
       const bool is_last = is_expression && entry.name == "*";
       tables->entries.push_back(std::move(entry));
       if (is_last) break;  // Later entries are unreachable.
@@ -87,20 +90,31 @@ class Reader {
   }
 
   // The line was split at its first blank, which may be part of the pattern.
-  static bool Expression(PostfixEntry* entry) {
+  static void SplitAtResult(PostfixEntry* entry) {
+    const std::string line = format("{} {}", entry->name, entry->value);
+    std::string pattern;
+    ReadExpression(line.substr(line.starts_with('!') ? 1 : 0), &pattern, &entry->value);
+  }
+
+  bool Expression(PostfixEntry* entry) const {
     const std::string line = format("{} {}", entry->name, entry->value);
     std::string pattern;
     std::string result;
     if (!ReadExpression(line, &pattern, &result)) return false;
-    const std::string address = AddressOfPostfixPattern(pattern);
-    // "$1" in the result stands for a part of the key.
-    if (address.empty() || result.find('$') != std::string::npos) return false;
-    entry->name = address;
+    const std::string name = keeps_expressions_ ? pattern : AddressOfPostfixPattern(pattern);
+    // "$1" in the result stands for a part of the key. In "$1@example.com" it is the local part.
+    if (name.starts_with('@') && (result.starts_with("$1@") || result.starts_with("${1}@"))) {
+      result.erase(0, result.find('@'));
+    }
+    if (!keeps_expressions_ && (name.empty() || result.find('$') != std::string::npos))
+      return false;
+    entry->name = name;
     entry->value = result;
     return true;
   }
 
   const ReadPostfixFile& read_;
+  const bool keeps_expressions_;
 };
 
 bool IsTable(std::string_view word) {
@@ -114,6 +128,7 @@ bool IsTable(std::string_view word) {
 }  // namespace
 
 std::string AddressOfPostfixPattern(std::string_view pattern) {
+  if (pattern == "^") return "*";
   const bool ends = pattern.ends_with('$') && !pattern.ends_with("\\$");
   if (ends) pattern.remove_suffix(1);
   const bool begins = pattern.starts_with('^');
@@ -125,7 +140,9 @@ std::string AddressOfPostfixPattern(std::string_view pattern) {
     is_open = true;
     break;
   }
-  if (pattern.empty() || pattern == "." || pattern == "@") return is_open ? "*" : "";
+  for (const std::string_view rest : {"", ".", "@", "@.*", "@.+", "@(.*)", "@(.+)"}) {
+    if (pattern == rest) return is_open ? "*" : "";
+  }
   if (!ends) return "";
   std::string address;
   for (size_t i = 0; i < pattern.size(); ++i) {
@@ -144,6 +161,8 @@ std::string AddressOfPostfixPattern(std::string_view pattern) {
 }
 
 std::string_view ParentPattern(std::string_view pattern) {
+  if (const size_t at = pattern.rfind('@'); at != std::string_view::npos)
+    return pattern.substr(at + 1);
   const size_t dot = pattern.find('.', 1);
   return dot == std::string_view::npos ? "*" : pattern.substr(dot);
 }
@@ -191,6 +210,27 @@ PostfixTables ReadPostfixTables(std::string_view value, const ReadPostfixFile& r
   Reader reader(read);
   for (const std::string& word : SplitPostfixList(value)) reader.Table(word, &tables);
   return tables;
+}
+
+PostfixTables ReadPostfixExpressions(std::string_view value, const ReadPostfixFile& read) {
+  PostfixTables tables;
+  Reader reader(read, /*keeps_expressions=*/true);
+  for (const std::string& word : SplitPostfixList(value)) reader.Table(word, &tables);
+  return tables;
+}
+
+std::string ScopeOfPostfixLine(const PostfixEntry& line) {
+  std::string pattern;
+  std::string result;
+  if (!ReadExpression(line.name, &pattern, &result)) return "*";
+  int depth = 0;
+  for (const char c : pattern) {
+    depth += c == '(' ? 1 : c == ')' ? -1 : 0;
+    if (c == '|' && depth <= 0) return "*";
+  }
+  const std::string domain =
+      AddressOfPostfixPattern(pattern.substr(std::min(pattern.rfind('@'), pattern.size())));
+  return domain.starts_with('@') ? LowerAscii(domain.substr(1)) : "*";
 }
 
 PostfixTables ReadPostfixPatterns(std::string_view value, const PostfixEntry& from,

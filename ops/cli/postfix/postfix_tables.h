@@ -36,8 +36,13 @@ PostfixTables ReadPostfixTables(std::string_view value, const ReadPostfixFile& r
 PostfixTables ReadPostfixPatterns(std::string_view value, const PostfixEntry& from,
                                   const ReadPostfixFile& read);
 
+// The same for content checks: the names are the regular expressions themselves.
+PostfixTables ReadPostfixExpressions(std::string_view value, const ReadPostfixFile& read);
+// The domain of all addresses that a lost line can match, or "*".
+std::string ScopeOfPostfixLine(const PostfixEntry& line);
+
 // A domain pattern is "example.com", ".example.com" for its subdomains, or "*". This is the next
-// wider one: ".example.com" for "mail.example.com", and "*" in the end.
+// wider one: ".example.com" for "mail.example.com", the domain for an address, and "*" in the end.
 std::string_view ParentPattern(std::string_view pattern);
 // The keys that Postfix looks up for the domains of a pattern, in order. `parents_match`: the table
 // is listed in parent_domain_matches_subdomains, so its keys have no leading dot.

@@ -18,7 +18,8 @@ TEST(PostfixTablesTest, ExpressionsAreTakenWhereTheyMeanOneThing) {
        {std::pair("^(.*)@example\\.com$", "@example.com"),
         std::pair("@example\\.com$", "@example.com"),
         std::pair("^alice@example\\.com$", "alice@example.com"),
-        std::pair("\\.example\\.com$", ".example.com"), std::pair(".*", "*"), std::pair("^", ""),
+        std::pair("\\.example\\.com$", ".example.com"), std::pair(".*", "*"), std::pair("^", "*"),
+        std::pair(".+@.+", "*"), std::pair("^$", ""),
         // Any of these would fit more than it seems to.
         std::pair("example\\.com$", ""), std::pair("@example.com$", ""),
         std::pair("@example\\.com", ""), std::pair("^(a|b)@example\\.com$", ""),

@@ -41,13 +41,28 @@ void ReadDane(const PostfixHop& hop, const PostfixSettings& settings, PostfixTls
 
 }  // namespace
 
+bool AllowsTls1(std::string_view protocols, int minor) {
+  bool has_list = false;
+  bool is_listed = false;
+  for (const std::string& word : SplitAtColons(std::string(protocols))) {
+    const std::string sign = word.substr(0, word.find_first_not_of("!<>="));
+    int version = -1;  // SSL.
+    for (int i = 0; i <= 3; ++i) {
+      if (word.ends_with(i == 0 ? "tlsv1" : format("tlsv1.{}", i)) ||
+          word.ends_with(format("30{}", i + 1)))
+        version = i;
+    }
+    if ((sign == "!" && minor == version) || (sign == ">=" && minor < version) ||
+        (sign == "<=" && version >= 0 && minor > version))
+      return false;
+    has_list |= sign.empty();
+    is_listed |= sign.empty() && minor == version;
+  }
+  return is_listed || !has_list;
+}
+
 bool RequiresTls13(std::string_view protocols) {
-  const std::vector<std::string> words = SplitAtColons(std::string(protocols));
-  const auto has = [&](std::string_view word) {
-    return std::find(words.begin(), words.end(), word) != words.end();
-  };
-  return has("!tlsv1.2") || has(">=tlsv1.3") || has(">=0x0304") ||
-         (has("tlsv1.3") && !has("tlsv1.2"));
+  return !AllowsTls1(protocols, 2) && AllowsTls1(protocols, 3);
 }
 
 PostfixTls ReadPostfixTls(std::string_view text, const PostfixHop& hop,

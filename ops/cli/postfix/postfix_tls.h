@@ -29,7 +29,9 @@ PostfixTls ReadPostfixTls(std::string_view text, const PostfixHop& hop,
 // The general level as its `value`, by smtp_tls_security_level or the settings that preceded it.
 PostfixEntry GeneralPostfixTls(const PostfixSettings& settings);
 
-// The value of a setting such as smtp_tls_mandatory_protocols excludes TLS 1.2.
+// The value of a setting such as smtp_tls_mandatory_protocols allows TLS 1.`minor`.
+bool AllowsTls1(std::string_view protocols, int minor);
+// It excludes TLS 1.2.
 bool RequiresTls13(std::string_view protocols);
 
 }  // namespace holdfast::cli

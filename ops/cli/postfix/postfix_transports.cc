@@ -1,5 +1,7 @@
 #include "ops/cli/postfix/postfix_transports.h"
 
+#include <absl/strings/str_replace.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -28,9 +30,29 @@ const PostfixEntry* ResultForSender(const PostfixLookup& table, const std::strin
   return is_none ? nullptr : entry;
 }
 
+bool IsSingleAddress(std::string_view pattern) {
+  return pattern.find('@') != std::string_view::npos;
+}
+
+// "[host]:25". Empty if the fields have more than a next hop and a port.
+std::string HostOfFields(std::string_view fields, std::string_view domain, std::string_view port) {
+  constexpr std::string_view kPortField = " port: ";
+  fields.remove_prefix(fields.find('"') + 1);
+  const std::string_view host = fields.substr(0, fields.find('"'));
+  fields.remove_prefix(host.size() + 1);
+  if (fields.starts_with(kPortField)) {
+    port = fields.substr(kPortField.size());
+  } else if (!fields.empty()) {
+    return "";
+  }
+  if (host.starts_with("lmtp:")) return std::string(host);
+  return PostfixNumber(port) ? format("{}:{}", host == "mx" ? domain : host, port) : "";
+}
+
 }  // namespace
 
-PostfixRouting::PostfixRouting(const PostfixContext& context, const PostfixClasses& classes)
+PostfixRouting::PostfixRouting(const PostfixContext& context, const PostfixClasses& classes,
+                               PostfixMailRules* rules)
     : context_(context),
       classes_(classes),
       routes_(context),
@@ -40,18 +62,51 @@ PostfixRouting::PostfixRouting(const PostfixContext& context, const PostfixClass
       sender_relays_(context.Tables("sender_dependent_relayhost_maps").entries) {
   ReadPatterns();
   ReadSenders();
+  ReadHeld(rules);
+  for (const auto& [pattern, from] : patterns_) {
+    if (IsSingleAddress(pattern)) with_addresses_.emplace(ParentPattern(pattern));
+  }
+}
+
+void PostfixRouting::ReadHeld(PostfixMailRules* rules) {
+  for (const PostfixEntry& line : context_.Tables("transport_maps").lost) {
+    if (line.name == "if" || line.name == "endif") continue;
+    const Kind kind = ReadPostfixDelivery(line.value, context_.transports).kind;
+    // With a negated pattern, a staging system sends all other mail to a test server.
+    if (kind == Kind::kKeep || (kind == Kind::kSend && !line.name.starts_with('!'))) continue;
+    rules->Hold(context_.settings.At("transport_maps"), {{ScopeOfPostfixLine(line), true}},
+                "a line that is not imported kept mail from its recipients");
+  }
+  std::multimap<std::string, const PostfixMailRules::Held*> by_key;
+  for (const PostfixMailRules::Held& held : rules->held()) {
+    for (const auto& [key, is_entry] : held.recipients) {
+      patterns_.emplace(key, held.from);
+      by_key.emplace(key, &held);
+    }
+  }
+  for (const auto& [pattern, from] : patterns_) {
+    std::set<const PostfixMailRules::Held*> decided;  // By a narrower key.
+    for (const std::string& key : WiderPostfixKeys(pattern, "")) {
+      for (auto [one, end] = by_key.equal_range(key); one != end; ++one) {
+        if (!decided.insert(one->second).second || !one->second->recipients.at(key)) continue;
+        Routes routes = RoutesFor(pattern);
+        for (auto& [sender, route] : routes) route.held_by = &one->second->from;
+        held_.emplace(pattern, std::move(routes));
+      }
+    }
+  }
 }
 
 void PostfixRouting::ReadPatterns() {
   for (const PostfixEntry& entry : transports_.entries()) {
     const bool is_expression = !entry.is_literal && entry.name.starts_with('@');
     const std::string pattern = entry.name.substr(is_expression ? 1 : 0);
-    if (pattern.find('@') != std::string::npos) {
-      context_.notes.NotPossible(
-          entry, "a transport for a single address is not supported: routes apply to domains");
+    if (pattern.starts_with('@')) {
+      context_.notes.NoMeaning(entry, "Postfix does not look up @domain in this table");
       continue;
     }
     patterns_.emplace(pattern, entry);
+    if (IsSingleAddress(pattern)) continue;
     if (parents_match_ && entry.is_literal && pattern != "*" && !pattern.starts_with('.')) {
       patterns_.emplace("." + pattern, entry);
     }
@@ -88,12 +143,12 @@ void PostfixRouting::ReadSenders() {
 }
 
 const PostfixEntry* PostfixRouting::FindTransport(const std::string& pattern) const {
-  // The first key is the whole address, for which there are no routes.
+  // The first key is the whole address.
   std::vector<std::string> keys = PostfixDomainKeys(pattern, parents_match_);
-  keys.insert(keys.begin(), "");
+  if (!IsSingleAddress(pattern)) keys.insert(keys.begin(), "");
   keys.emplace_back("*");
   std::vector<std::string> expressions = PostfixDomainKeys(pattern, false);
-  expressions.push_back("@" + pattern);
+  expressions.push_back("@" + pattern.substr(pattern.rfind('@') + 1));
   return transports_.Find(keys, expressions);
 }
 
@@ -142,9 +197,16 @@ PostfixRouting::Route PostfixRouting::RouteFor(const std::string& pattern,
                                                const std::string& sender) {
   Resolved resolved = Resolve(pattern, sender);
   const PostfixClass* const of = classes_.Find(pattern).of;
+  if (resolved.delivery.kind == Kind::kNone && of == nullptr) {
+    context_.notes.NotPossible(resolved.from,
+                               format("{}, so this mail is held: replace held.invalid in its route",
+                                      resolved.delivery.why));
+    resolved.delivery = {Kind::kSend, "smtp", {}, ""};
+    return {std::move(resolved), std::string(kPostfixHeld)};
+  }
   if (resolved.delivery.kind == Kind::kNone) {
     // The default transports of mailboxes are noted with their domains.
-    if (of == nullptr || (resolved.from.line > 0 && !of->transport.empty())) {
+    if (resolved.from.line > 0 && !of->transport.empty()) {
       context_.notes.NotPossible(resolved.from, format("{}: this mail now takes the default route",
                                                        resolved.delivery.why));
     }
@@ -159,6 +221,7 @@ PostfixRouting::Route PostfixRouting::RouteFor(const std::string& pattern,
 }
 
 const PostfixRouting::Routes& PostfixRouting::RoutesFor(const std::string& pattern) {
+  if (const auto held = held_.find(pattern); held != held_.end()) return held->second;
   std::string_view tls = pattern;
   while (tls != "*" && !tls_patterns_.contains(tls)) tls = ParentPattern(tls);
   const auto [place, is_new] =
@@ -191,24 +254,17 @@ std::string PostfixRouting::PrimaryFor(const std::string& domain) {
   const Routes& routes = RoutesFor(domain);
   const Route& route = routes.at("");
   if (routes.size() > 1 || route.resolved.delivery.kind != Kind::kSend) return "";
-  if (route.fields.starts_with("next_hop: \"lmtp:") && route.fields.ends_with('"')) {
-    const size_t begin = route.fields.find('"') + 1;
-    const auto store =
-        node::PrimaryAddress::Parse(route.fields.substr(begin, route.fields.size() - begin - 1));
-    return store.ok() ? store->ToString() : "";
+  if (route.fields == kPostfixHeld || route.held_by != nullptr) return "";
+  const std::string port = PostfixPort(context_.settings.Value("smtp_tcp_port"));
+  const std::string_view fields = route.fields;
+  const size_t fallback = fields.find(kPostfixFallback);
+  std::string hosts = HostOfFields(fields.substr(0, fallback), domain, port);
+  if (fallback != std::string_view::npos) {
+    hosts +=
+        "," + HostOfFields(fields.substr(fallback, fields.rfind(" }") - fallback), domain, port);
   }
-  const PostfixHop& hop = route.resolved.delivery.hop;
-  const std::string host = hop.is_host ? format("[{}]", hop.host) : hop.host;
-  const std::string plain = format("next_hop: {}", PostfixQuoted(host.empty() ? "mx" : host));
-  std::string port = PostfixPort(context_.settings.Value("smtp_tcp_port"));
-  if (const std::string with_port = plain + " port: "; route.fields.starts_with(with_port)) {
-    port = route.fields.substr(with_port.size());
-  } else if (route.fields != plain) {
-    return "";
-  }
-  if (!PostfixNumber(port)) return "";
-  const absl::StatusOr<node::PrimaryAddress> primary =
-      node::PrimaryAddress::Parse(format("{}:{}", host.empty() ? domain : host, port));
+  if (hosts.empty() || hosts.starts_with(',') || hosts.ends_with(',')) return "";
+  const absl::StatusOr<node::PrimaryAddress> primary = node::PrimaryAddress::Parse(hosts);
   return primary.ok() ? primary->ToString() : "";
 }
 
@@ -226,19 +282,21 @@ void PostfixRouting::WriteRoute(const std::string& pattern, const std::string& s
   std::string head = format("destination: {}", PostfixQuoted(pattern));
   if (!sender.empty()) head += format(" sender: {}", PostfixQuoted(sender));
   const Kind kind = route.resolved.delivery.kind;
-  if (kind == Kind::kRefuse && returns_at_once) {
+  if (kind == Kind::kRefuse && returns_at_once && !IsSingleAddress(pattern)) {
     return context_.policy.Add(kRefused,
                                format("routes {{ {0} next_hop: \"refused.invalid\" }}\n"
                                       "destinations {{ {0} retry {{ expiry: \"0s\" }} }}",
                                       head),
                                from);
   }
-  const bool is_domain = pattern != "*" && !pattern.starts_with('.');
-  if (kind == Kind::kDiscard && is_domain && RoutesFor(pattern).size() == 1) {
+  // A suppressed domain would include the addresses that have routes of their own.
+  const bool is_whole =
+      pattern != "*" && !pattern.starts_with('.') && !with_addresses_.contains(pattern);
+  if (kind == Kind::kDiscard && is_whole && RoutesFor(pattern).size() == 1) {
     return context_.policy.Add(
         kDiscarded,
         format("suppressions {{ address: {} reason: \"discarded by Postfix, too\" }}",
-               PostfixQuoted("@" + pattern)),
+               PostfixQuoted(IsSingleAddress(pattern) ? pattern : "@" + pattern)),
         from);
   }
   if (kind != Kind::kSend) {
@@ -252,6 +310,12 @@ void PostfixRouting::WriteRoute(const std::string& pattern, const std::string& s
   if (kind != Kind::kSend || route.fields == kPostfixHeld) {
     return context_.policy.Add(kHeld, format("routes {{ {} {} }}", head, kPostfixHeld), from);
   }
+  if (route.held_by != nullptr) {
+    const std::string fields = absl::StrReplaceAll(route.fields, {{"\n ", ""}});
+    return context_.policy.Add(
+        kHeld, format("routes {{\n  {} {}\n  # To send it: {}\n}}", head, kPostfixHeld, fields),
+        *route.held_by);
+  }
   if (pattern == "*" && sender.empty() && route.fields == "next_hop: \"mx\"") return;
   const bool has_lines = route.fields.find('\n') != std::string::npos;
   context_.policy.Add(kRoutes,
@@ -261,7 +325,9 @@ void PostfixRouting::WriteRoute(const std::string& pattern, const std::string& s
 }
 
 void PostfixRouting::Write() {
-  for (const std::string_view name : {"relayhost", "default_transport", "relay_transport"}) {
+  for (const std::string_view name :
+       {"relayhost", "default_transport", "relay_transport", "smtp_fallback_relay",
+        "fallback_relay", "defer_transports"}) {
     context_.Take(name);
   }
   // An expiry holds for every sender and for narrower patterns, too.
@@ -280,7 +346,7 @@ void PostfixRouting::Write() {
     const Routes& routes = RoutesFor(pattern);
     const Routes* const wider = pattern == "*" ? nullptr : &RoutesFor(WiderPattern(pattern));
     const Resolved& general = routes.at("").resolved;
-    if (general.delivery.kind == Kind::kSend &&
+    if (general.delivery.kind == Kind::kSend && !IsSingleAddress(pattern) &&
         (wider == nullptr ||
          wider->at("").resolved.delivery.transport != general.delivery.transport ||
          wider->at("").resolved.delivery.hop.text != general.delivery.hop.text)) {

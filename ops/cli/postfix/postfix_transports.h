@@ -6,7 +6,7 @@
 // sender that it names: the transport of the domain's class or of the sender, then the relay host
 // of the sender or relayhost, and transport_maps over both. A pattern gets routes if the result
 // differs from that of the next wider one.
-// Threads: thread-compatible. Pure. Lifetime: the context and the classes outlive it.
+// Threads: thread-compatible. Pure. Lifetime: the context, classes and rules outlive it.
 #pragma once
 
 #include <map>
@@ -20,20 +20,23 @@
 #include "ops/cli/postfix/postfix_context.h"
 #include "ops/cli/postfix/postfix_hop.h"
 #include "ops/cli/postfix/postfix_routes.h"
+#include "ops/cli/postfix/postfix_rules.h"
 
 namespace holdfast::cli {
 
 class PostfixRouting {
  public:
-  PostfixRouting(const PostfixContext& context, const PostfixClasses& classes);
+  // After rules->Write(). The mail that they hold gets routes to held.invalid.
+  PostfixRouting(const PostfixContext& context, const PostfixClasses& classes,
+                 PostfixMailRules* rules);
 
   // What Postfix does with mail for a pattern's domains, from a sender that no table names.
   PostfixDelivery::Kind KindFor(const std::string& pattern) const;
-  // The domain patterns that the configuration names, "*" included.
+  // The addresses and domain patterns that the configuration names, "*" included.
   const std::map<std::string, PostfixEntry, std::less<>>& patterns() const { return patterns_; }
 
-  // The next hop of a domain as the primary of a hosted domain. Empty if its route has more than a
-  // host and a port, such as a login, or depends on the sender.
+  // The next hop of a domain as the primary of a hosted domain. Empty if its route has more than
+  // hosts and ports, such as a login, or depends on the sender.
   std::string PrimaryFor(const std::string& domain);
   // A hosted domain must not have a route.
   void OmitRoute(const std::string& domain) { without_route_.insert(domain); }
@@ -51,14 +54,17 @@ class PostfixRouting {
   struct Route {
     Resolved resolved;
     std::string fields;
+    const PostfixEntry* held_by = nullptr;
     bool operator==(const Route& other) const {
-      return resolved.delivery.kind == other.resolved.delivery.kind && fields == other.fields;
+      return resolved.delivery.kind == other.resolved.delivery.kind && fields == other.fields &&
+             held_by == other.held_by;
     }
   };
   using Routes = std::map<std::string, Route>;  // By sender; "" for all others.
 
   void ReadPatterns();
   void ReadSenders();
+  void ReadHeld(PostfixMailRules* rules);
   const PostfixEntry* FindTransport(const std::string& pattern) const;
   // Before transport_maps. `of`: null for the default class.
   Resolved ResolveClass(const PostfixClass* of, const std::string& sender) const;
@@ -80,7 +86,9 @@ class PostfixRouting {
   std::map<std::string, PostfixEntry, std::less<>> patterns_;
   std::set<std::string, std::less<>> tls_patterns_;
   std::set<std::string> without_route_;
+  std::set<std::string> with_addresses_;         // The domains of the addresses in patterns_.
   std::map<std::string, PostfixEntry> senders_;  // "a@x", "@x", "<>".
+  std::map<std::string, Routes> held_;           // By pattern.
   // By class, entry of transport_maps and TLS pattern. Thousands of domains may share one result.
   std::map<std::tuple<const PostfixClass*, const PostfixEntry*, std::string>, Routes> results_;
 };

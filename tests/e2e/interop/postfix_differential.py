@@ -21,10 +21,9 @@ import harness
 import netns
 import postfix
 import postfix_configurations as configurations
-import tools
 from cases import Cases, expect, wait_until
 from postfix_configurations import Configuration, Offer
-from postfix_world import Arrival, World, private_world
+from postfix_world import Arrival, World, imported_node, private_world
 
 SECONDS = 60
 # Settings whose NOT POSSIBLE lines can explain that the node refuses what Postfix accepted.
@@ -33,7 +32,6 @@ ACCESS_SETTING = re.compile(r"mynetworks.*|smtpd_\w+_restrictions|smtpd_tls_secu
 NO_TRANSPORT = re.compile(r"^\d+ \d\.1\.1 (?!.*User unknown)")
 CLOSED_PORT = "trusted clients refused on the submission port"
 EXTENSION = "extensions accepted where there is a recipient list"
-ONLY_UNTRUSTED = "refuses only untrusted clients|accepts no untrusted clients"
 OTHER_LOGIN = "own login is used|no route names this host|MX host of the next hop|login needs a host"
 
 
@@ -103,28 +101,14 @@ def is_settled(node: harness.Node) -> bool:
 
 def through_node(world: World, seed: int, configuration: Configuration) -> tuple[list[Outcome], list[dict], str]:
     """Also the NOT POSSIBLE lines of the import, and the files that it wrote."""
-    with harness.Node(harness.NodeOptions()) as node:
-        policy, imported, secrets = (node.directory / name for name in ("policy.textproto", "imported", "secrets"))
-        policy.unlink()
-        report = json.loads(tools.run_client([
-            harness.find_binary("ops/cli/holdfast"), "--output", "json", "import", "postfix",
-            str(world.old.directory / "config"), "--out", str(policy), "--node-file", str(imported), "--secrets",
-            str(secrets), "--postmaster", "ops@client.test"]))
-        own = re.sub(r"^(data_dir|user|policy_file|secrets_key_file):.*\n", "", imported.read_text(), flags=re.M)
-        for_tests = re.sub(r"^(listeners|sessions) .*\n", "", node.config.read_text(), flags=re.M)
-        node.config.write_text(f'{for_tests}{own}secrets_key_file: "{world.folder}/secrets.key"\n'
-                               'resolver { trust_anchor_file: "off" }\n')
-        node.start()
-        for secret in secrets.iterdir():
-            node.cli("secret", "set", secret.name, input_text=secret.read_text())
+    with imported_node(world, "ops@client.test") as (node, lost, files):
         if any(offer.logs_in for offer in configuration.offers):
             node.cli("user", "add", configurations.USER, "--senders", "@client.test", "--password-stdin",
                      input_text=configurations.PASSWORD + "\n")
         replies = offer_all(configuration.offers, f"node-{seed}")
         wait_until(lambda: is_settled(node), SECONDS,
                    lambda: f"the node tries every message:\n{node.cli('queue', 'list').stdout}")
-        lost = [setting for setting in report["settings"] if setting["outcome"] == "NOT_POSSIBLE"]
-        return outcomes(world, f"node-{seed}", replies), lost, policy.read_text() + own
+        return outcomes(world, f"node-{seed}", replies), lost, files
 
 
 def judge_access(offer: Offer, old: Outcome, new: Outcome, lost: list[dict], relays: bool) -> str:
@@ -137,8 +121,6 @@ def judge_access(offer: Offer, old: Outcome, new: Outcome, lost: list[dict], rel
         return "recipient lists are for strangers"
     if NO_TRANSPORT.search(old.reply) and not new.arrival:
         return "accepted but not sent" if "held" in said or (relays and old.reply.startswith("5")) else ""
-    if configurations.BLOCKED in old.reply and (relays or offer.logs_in) and re.search(ONLY_UNTRUSTED, said):
-        return "block list, as reported"
     if offer.logs_in:
         return "user, as reported" if "restricts clients after SMTP AUTH" in said else ""
     if offer.recipient.endswith(("corp.test", "partner.test")) and any(

@@ -4,6 +4,7 @@ import base64
 import collections
 import contextlib
 import dataclasses
+import json
 import os
 import pathlib
 import re
@@ -14,6 +15,7 @@ from collections.abc import Iterator
 
 import certs
 import dns_responder
+import harness
 import postfix
 import postfix_configurations as configurations
 import sasl
@@ -111,3 +113,24 @@ def private_world(more_names: dict[str, dns_responder.Answer]) -> Iterator[World
         settings = dict(re.findall(r"^(\w+) = ?(.*)", (old.directory / "config" / "main.cf").read_text(), re.M))
         del settings["mynetworks"]
         yield World(folder, old, settings, arrivals)
+
+
+@contextlib.contextmanager
+def imported_node(world: World, postmaster: str) -> Iterator[tuple[harness.Node, list[dict], str]]:
+    """A running node with the configuration of the stopped Postfix, the NOT POSSIBLE lines, and the imported files."""
+    with harness.Node(harness.NodeOptions()) as node:
+        policy, imported, secrets = (node.directory / name for name in ("policy.textproto", "imported", "secrets"))
+        policy.unlink()
+        report = json.loads(tools.run_client([
+            harness.find_binary("ops/cli/holdfast"), "--output", "json", "import", "postfix",
+            str(world.old.directory / "config"), "--out", str(policy), "--node-file", str(imported), "--secrets",
+            str(secrets), "--postmaster", postmaster]))
+        own = re.sub(r"^(data_dir|user|policy_file|secrets_key_file):.*\n", "", imported.read_text(), flags=re.M)
+        for_tests = re.sub(r"^(listeners|sessions) .*\n", "", node.config.read_text(), flags=re.M)
+        node.config.write_text(f'{for_tests}{own}secrets_key_file: "{world.folder}/secrets.key"\n'
+                               'resolver { trust_anchor_file: "off" }\n')
+        node.start()
+        for secret in secrets.iterdir():
+            node.cli("secret", "set", secret.name, input_text=secret.read_text())
+        lost = [setting for setting in report["settings"] if setting["outcome"] == "NOT_POSSIBLE"]
+        yield node, lost, policy.read_text() + own

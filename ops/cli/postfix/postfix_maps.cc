@@ -1,0 +1,383 @@
+#include "ops/cli/postfix/postfix_maps.h"
+
+#include <absl/strings/str_replace.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/text.h"
+#include "node/config/sender_key.h"
+#include "ops/cli/postfix/postfix_accounts.h"
+
+namespace holdfast::cli {
+namespace {
+
+constexpr std::string_view kMasquerade = "masquerade_domains";
+constexpr std::string_view kVirtualAliases = "virtual_alias_maps";
+constexpr std::string_view kLocalAliases = "alias_maps";
+constexpr std::string_view kGeneric = "smtp_generic_maps";
+constexpr std::string_view kUndeliverable = "undeliverable";  // In place of a rule's fields.
+
+// With its "@". Empty for a key that stands for every local part.
+std::string LocalPartOfKey(const std::string& key) { return key.substr(0, key.rfind('@') + 1); }
+std::string DomainOfKey(const std::string& key) {
+  return LowerAscii(key.substr(key.rfind('@') + 1));
+}
+std::string TargetOfKey(const std::string& key) {
+  return LocalPartOfKey(key).empty() ? "@" + key : key;
+}
+
+class MapConverter {
+ public:
+  MapConverter(const PostfixContext& context, const PostfixClasses& classes, std::string postmaster,
+               bool has_incoming, PostfixMailRules* rules)
+      : context_(context),
+        settings_(context.settings),
+        classes_(classes),
+        rules_(*rules),
+        postmaster_(std::move(postmaster)),
+        has_incoming_(has_incoming),
+        hostname_(LowerAscii(settings_.Value("myhostname"))),
+        origin_(LowerAscii(PostfixOrigin(context).value_or(hostname_))),
+        delimiters_(settings_.Value("recipient_delimiter")) {
+    for (const std::string& domain : classes.patterns()) {
+      const PostfixClass* const of = classes.Find(domain).of;
+      if (of != nullptr && of->domains == "mydestination") local_domains_.insert(domain);
+    }
+    for (const char* const name :
+         {"sender_canonical_maps", "sender_bcc_maps", "recipient_bcc_maps"}) {
+      AddMap(name, context.Tables(name).entries);
+    }
+    for (const char* const name : {"recipient_canonical_maps", "canonical_maps",
+                                   "virtual_alias_maps", "smtp_generic_maps", "relocated_maps"}) {
+      ReadRecipientMap(name);
+    }
+    std::vector<PostfixEntry> aliases = ReadPostfixAliasMaps(context);
+    if (!settings_.Value("local_transport").starts_with("local")) aliases.clear();
+    AddMap(kLocalAliases, std::move(aliases));
+    AddMap("always_bcc", {{"*", settings_.Value("always_bcc"), "", 0}});
+    AddMasqueradedKeys();
+    AddDerivedKeys();
+  }
+
+  void Convert() {
+    ConvertSenders();
+    Emit("recipients", "", Evaluate([&](const auto& key) { return Redirect(key); }, true));
+    for (const std::string_view name : {"always_bcc", "sender_bcc_maps", "recipient_bcc_maps"}) {
+      if (settings_.Value(name).empty()) continue;
+      const std::string role = name.starts_with("recipient") ? "recipient" : "sender";
+      Emit(role + "s", "",
+           Evaluate([&](const auto& key) { return Copy(name, role, key); }, role == "recipient"));
+    }
+  }
+
+ private:
+  struct Results {
+    std::map<std::string, std::string> fields;        // By key.
+    std::map<std::string, std::string_view> sources;  // A setting for each of these values.
+  };
+
+  void ReadRecipientMap(std::string_view name) {
+    PostfixTables tables = context_.Tables(name);
+    PostfixKeys unknown;
+    if (!tables.problems.empty()) unknown["*"] = true;
+    for (const PostfixEntry& line : tables.lost) unknown[ScopeOfPostfixLine(line)] = true;
+    if (!unknown.empty()) {
+      rules_.Hold(settings_.At(name), unknown, "what is not imported may change recipients");
+    }
+    AddMap(name, std::move(tables.entries));
+  }
+
+  void AddMap(std::string_view name, std::vector<PostfixEntry> entries) {
+    context_.Take(name);
+    std::set<std::string> domains;  // As keys, they only declare a virtual alias domain.
+    for (const PostfixEntry& entry : entries) {
+      if (!LocalPartOfKey(entry.name).empty()) domains.insert(DomainOfKey(entry.name));
+    }
+    for (const PostfixEntry& entry : entries) {
+      if (!entry.is_literal || !LocalPartOfKey(entry.name).empty()) {
+        keys_.insert(entry.name.substr(entry.name.starts_with('@') ? 1 : 0));
+      } else if (!domains.contains(entry.name) && node::SenderKey(entry.name + "@a.example")) {
+        keys_.insert(format("{}@{}", entry.name, origin_));
+        for (const std::string& own : local_domains_)
+          keys_.insert(format("{}@{}", entry.name, own));
+      }
+      if (entry.value.starts_with('@'))
+        new_domains_.insert(DomainOfKey(SplitPostfixList(entry.value).front()));
+    }
+    maps_.emplace(name, std::move(entries));
+  }
+
+  void AddMasqueradedKeys() {
+    for (std::string domain : SplitPostfixList(LowerAscii(settings_.Value(kMasquerade)))) {
+      if (domain.starts_with('!')) domain.erase(0, 1);
+      keys_.insert({domain, "." + domain, origin_, hostname_});
+      new_domains_.insert(domain);
+    }
+    for (const PostfixEntry& entry : context_.Patterns("masquerade_exceptions").entries) {
+      unmasqueraded_.insert(entry.name + "@");
+    }
+  }
+
+  // After "@a.example @b.example", an entry for anna@b.example also concerns anna@a.example.
+  void AddDerivedKeys() {
+    constexpr size_t kDerivedMax = 100'000;
+    std::set<std::string> local_parts = unmasqueraded_;
+    std::vector<std::string> domains;
+    for (const std::string& key : keys_) {
+      if (LocalPartOfKey(key).empty()) {
+        domains.push_back(key == "*" ? "" : key);
+      } else if (new_domains_.contains(DomainOfKey(key))) {
+        local_parts.insert(LocalPartOfKey(key));
+      }
+    }
+    if (local_parts.size() * domains.size() > kDerivedMax) {
+      return rules_.Hold(settings_.At(kVirtualAliases), {{"*", true}},
+                         "too many domains are mapped to others");
+    }
+    for (const std::string& local_part : local_parts) {
+      for (const std::string& domain : domains) keys_.insert(local_part + domain);
+    }
+  }
+
+  // One lookup, in the order of canonical(5). Empty: there is no entry.
+  std::vector<std::string> Look(std::string_view name, const std::string& key) {
+    const std::string address = LowerAscii(key);
+    const std::string domain = DomainOfKey(key);
+    std::vector<std::string> literals = {""};
+    if (!LocalPartOfKey(key).empty()) {
+      const std::string plain = node::SenderKeyWithoutExtension(address, delimiters_);
+      literals = {address, plain};
+      if (domain == origin_ || local_domains_.contains(domain)) {
+        for (const std::string& one : {address, plain})
+          literals.push_back(one.substr(0, one.rfind('@')));
+      }
+    }
+    literals.push_back("@" + domain);
+    std::vector<std::string> expressions = PostfixDomainKeys(address, false);
+    expressions.push_back("@" + domain);
+    const PostfixEntry* const entry = maps_.at(name).Find(literals, expressions);
+    if (entry == nullptr) return {};
+    used_.push_back(name);
+    std::vector<std::string> targets = SplitPostfixList(entry->value);
+    for (std::string& target : targets) {
+      if (target.starts_with('\\')) target.erase(0, 1);
+      if (target.starts_with('@')) {
+        target = LocalPartOfKey(key) + DomainOfKey(target);
+      } else if (LocalPartOfKey(target).empty()) {
+        target += "@" + origin_;
+      }
+    }
+    return targets;
+  }
+
+  std::string Rewrite(std::string_view name, std::string key, int rounds) {
+    while (rounds-- > 0) {
+      const std::vector<std::string> targets = Look(name, key);
+      if (targets.empty() || targets.front() == key) break;
+      key = targets.front();
+    }
+    return key;
+  }
+
+  // What cleanup(8) makes of the "sender" or "recipient" in the "envelope" or "header".
+  std::string Canonical(std::string key, std::string_view place, const std::string& role) {
+    constexpr int kRoundsMax = 10;  // As in Postfix.
+    const std::string kind = format("{}_{}", place, role);
+    for (const std::string& map : {role + "_canonical", std::string("canonical")}) {
+      if (!settings_.IsGiven(map + "_classes") || settings_.Lists(map + "_classes", kind)) {
+        key = Rewrite(maps_.find(map + "_maps")->first, key, kRoundsMax);
+      }
+    }
+    if (!settings_.Lists("masquerade_classes", kind) ||
+        unmasqueraded_.contains(LowerAscii(LocalPartOfKey(key)))) {
+      return key;
+    }
+    for (const std::string& word : SplitPostfixList(LowerAscii(settings_.Value(kMasquerade)))) {
+      const std::string parent = word.substr(word.starts_with('!') ? 1 : 0);
+      if (!("." + DomainOfKey(key)).ends_with("." + parent)) continue;
+      if (parent != word) break;
+      used_.push_back(kMasquerade);
+      return LocalPartOfKey(key) + parent;
+    }
+    return key;
+  }
+
+  // Adds the final recipients. `path` has the aliases that led here, which are not expanded again.
+  // False: one is a command, a file or relocated, or there are too many.
+  bool Expand(const std::string& key, std::set<std::string> path, std::set<std::string>* finals) {
+    constexpr size_t kLookupsMax = 100;
+    if (used_.size() > kLookupsMax || key.find_first_of("|/:\"") == 0) return false;
+    const bool is_local = local_domains_.contains(DomainOfKey(key));
+    for (const std::string_view name : {kVirtualAliases, kLocalAliases}) {
+      if (name == kLocalAliases && !is_local) continue;
+      if (!path.insert(format("{} {}", name, LowerAscii(key))).second) continue;
+      const std::vector<std::string> targets = Look(name, key);
+      if (targets.empty()) continue;
+      return std::ranges::all_of(targets, [&](const std::string& target) {
+        return Expand(name == kLocalAliases ? Canonical(target, "envelope", "recipient") : target,
+                      path, finals);
+      });
+    }
+    const bool is_account =
+        is_local && !used_.empty() && IsPostfixMachine(DomainOfKey(key), hostname_);
+    finals->insert(is_account ? postmaster_ : is_local ? key : Rewrite(kGeneric, key, 1));
+    return Look("relocated_maps", key).empty();
+  }
+
+  std::string Deliver(std::string_view field, const std::string& key) {
+    std::set<std::string> finals;
+    if (!Expand(Canonical(key, "envelope", "recipient"), {}, &finals))
+      return std::string(kUndeliverable);
+    std::string lines;
+    for (const std::string& one : finals) lines += PostfixRuleLine(field, TargetOfKey(one));
+    return lines;
+  }
+
+  std::string Redirect(const std::string& key) {
+    std::string lines = Deliver("redirect_to", key);
+    if (lines == PostfixRuleLine("redirect_to", TargetOfKey(key))) return "";
+    const std::string domain = DomainOfKey(key);
+    if (used_.empty() || used_.front() != kLocalAliases ||
+        (domain != hostname_ && domain != "localhost")) {
+      return lines;
+    }
+    // root_to_postmaster covers these.
+    if (lines == kUndeliverable) {
+      context_.notes.NotPossible(
+          settings_.At(kLocalAliases),
+          format("the alias {} leads to a command or a file: its mail goes to postmaster_address",
+                 key.substr(0, key.rfind('@'))));
+      return "";
+    }
+    return key.starts_with("postmaster@") || lines == PostfixRuleLine("redirect_to", postmaster_)
+               ? ""
+               : lines;
+  }
+
+  std::string Copy(std::string_view name, const std::string& role, const std::string& key) {
+    const std::vector<std::string> targets = Look(name, Canonical(key, "envelope", role));
+    if (targets.empty()) return "";
+    std::string lines = Deliver("copy_to", targets.front());
+    used_ = {name};
+    if (lines != kUndeliverable) return lines;
+    context_.notes.NotPossible(settings_.At(name), "no copy is made for a command or a file");
+    return "";
+  }
+
+  std::string Sender(const std::string& key, bool rewrites_header) {
+    const std::string envelope = Rewrite(kGeneric, Canonical(key, "envelope", "sender"), 1);
+    const std::string header =
+        Rewrite(kGeneric, rewrites_header ? Canonical(key, "header", "sender") : key, 1);
+    if (header != key && header != envelope) {
+      context_.notes.NotPossible(
+          settings_.At(used_.back()),
+          "a rule can rewrite From only together with MAIL FROM, and to the same address");
+    }
+    if (envelope == key) return "";
+    return PostfixRuleLine("rewrite_sender", TargetOfKey(envelope)) +
+           (header == key ? "  envelope_only: true\n" : "");
+  }
+
+  // By default, cleanup(8) rewrites the header only for clients on its own machine.
+  void ConvertSenders() {
+    constexpr std::string_view kClients = "local_header_rewrite_clients";
+    const Results local = Evaluate([&](const auto& key) { return Sender(key, true); }, false);
+    if (settings_.Lists(kClients, "permit_mynetworks") ||
+        settings_.Value(kClients).find("static:") != std::string::npos ||
+        !settings_.Value("remote_header_rewrite_domain").empty()) {
+      return Emit("senders", "", local);
+    }
+    const Results remote = Evaluate([&](const auto& key) { return Sender(key, false); }, false);
+    if (local.fields != remote.fields) {
+      Emit("senders", "  clients: [\"127.0.0.0/8\", \"::1\"]\n", local);
+      if (settings_.Lists(kClients, "permit_sasl_authenticated"))
+        Emit("senders", PostfixRuleLine("users", "*"), local);
+      if (settings_.Value(kClients).find(':') != std::string::npos) {
+        context_.notes.NotPossible(
+            settings_.At(kClients),
+            "its tables are not imported: add their networks to the rules without envelope_only");
+      }
+    }
+    Emit("senders", "", remote);
+  }
+
+  Results Evaluate(const std::function<std::string(const std::string&)>& fields_of,
+                   bool by_recipient) {
+    Results results;
+    for (const std::string& key : keys_) {
+      const std::string domain = key.ends_with('@') ? "*" : DomainOfKey(key);
+      used_.clear();
+      std::string fields = fields_of(key);
+      const std::vector<std::string_view> used = std::exchange(used_, {});
+      if (!LocalPartOfKey(key).empty()) {
+        // An address that only follows its domain to another one needs no rule of its own.
+        std::string wider = fields_of(domain);
+        if (fields == absl::StrReplaceAll(wider, {{"\"@", "\"" + LocalPartOfKey(key)}}))
+          fields = std::move(wider);
+      }
+      results.fields[key] = fields;
+      if (fields.empty() || used.empty()) continue;
+      results.sources.emplace(fields, used.front());
+      const bool is_wide = domain == "*" || domain.starts_with('.');
+      if (!has_incoming_ || (by_recipient && !is_wide && classes_.Find(domain).of == nullptr))
+        continue;
+      for (const std::string_view name : used) {
+        context_.notes.NotPossible(settings_.At(name), kPostfixOnlyOwnClients);
+      }
+    }
+    return results;
+  }
+
+  void Emit(std::string_view field, const std::string& clients, const Results& results) {
+    if (results.sources.empty()) return;
+    const PostfixEntry first = settings_.At(results.sources.begin()->second);
+    for (const auto& [fields, keys] : rules_.Group(results.fields, first)) {
+      const PostfixEntry from =
+          results.sources.contains(fields) ? settings_.At(results.sources.at(fields)) : first;
+      if (fields == kUndeliverable) {
+        rules_.Hold(from, keys,
+                    "an entry leads to a command, a file, a relocated user or too many aliases");
+      } else {
+        rules_.Add(from, format("{}{}{}", clients, PostfixKeyLines(field, keys), fields),
+                   fields.starts_with("  redirect_to") ? keys : PostfixKeys());
+      }
+    }
+    if (settings_.Lists("receive_override_options", "no_address_mappings")) {
+      context_.notes.NotPossible(settings_.At("receive_override_options"),
+                                 "the rules from address maps apply on every listener");
+    }
+  }
+
+  const PostfixContext& context_;
+  const PostfixSettings& settings_;
+  const PostfixClasses& classes_;
+  PostfixMailRules& rules_;
+  const std::string postmaster_;
+  const bool has_incoming_;
+  const std::string hostname_;
+  const std::string origin_;
+  const std::string delimiters_;
+  std::map<std::string_view, PostfixLookup> maps_;  // By setting.
+  std::set<std::string> keys_;                      // Of all maps.
+  std::set<std::string> local_domains_;
+  std::set<std::string> new_domains_;    // Results that keep the local part.
+  std::set<std::string> unmasqueraded_;  // "root@".
+  std::vector<std::string_view> used_;   // The maps that matched the key being evaluated.
+};
+
+}  // namespace
+
+void ConvertPostfixMaps(const PostfixContext& context, const PostfixClasses& classes,
+                        const std::string& postmaster, bool has_incoming, PostfixMailRules* rules) {
+  for (const std::string_view name :
+       {"canonical_classes", "local_header_rewrite_clients", "masquerade_classes",
+        "masquerade_domains", "recipient_canonical_classes", "sender_canonical_classes",
+        "virtual_maps"}) {
+    context.Take(name);
+  }
+  MapConverter(context, classes, postmaster, has_incoming, rules).Convert();
+}
+
+}  // namespace holdfast::cli
