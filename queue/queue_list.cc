@@ -39,8 +39,14 @@ bool AddressMatches(std::string_view pattern, std::string_view address) {
 }
 
 // "example.com", or ".example.com" for every domain below it.
+bool NamesOneDestination(const QueueFilter& filter) {
+  return filter.destination.find_first_not_of(".@") == 0;
+}
+
 bool DestinationMatches(std::string_view pattern, std::string_view destination) {
   if (pattern.empty()) return true;
+  if (pattern.front() == '@')
+    return EqualsIgnoringCase(pattern.substr(1), destination.substr(destination.rfind('@') + 1));
   if (pattern.front() == '.') return EndsWithIgnoringCase(destination, pattern);
   return EqualsIgnoringCase(pattern, destination);
 }
@@ -179,7 +185,7 @@ std::vector<KeyRange> RangesFor(const QueueFilter& filter) {
   std::vector<UnitList> lists = {UnitList::kReady, UnitList::kIntent, UnitList::kHeld};
   if (filter.state == MessageState::kHeld) lists = {UnitList::kHeld};
   if (filter.state == MessageState::kInDoubt) lists = {UnitList::kIntent};
-  const bool exact = !filter.destination.empty() && filter.destination.front() != '.';
+  const bool exact = NamesOneDestination(filter);
   std::vector<KeyRange> ranges;
   if (exact) {
     std::string destination = filter.destination;
@@ -282,7 +288,7 @@ class Lister {
       return bad_.ok();
     }
     last_ = key;
-    const bool exact = !filter_.destination.empty() && filter_.destination.front() != '.';
+    const bool exact = NamesOneDestination(filter_);
     if (place && !IsFirstPlace(*view, *place, exact)) return true;
     if (Matches(*view, filter_, now_)) page_.messages.push_back(*std::move(view));
     return page_.messages.size() < page_size_;

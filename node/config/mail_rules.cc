@@ -38,7 +38,8 @@ MatchingRules::MatchingRules(const PolicySettings& policy, const RuleClient& cli
   const std::vector<std::string> users = {std::string(client.user)};
   const std::vector<std::string> senders = AccessKeysOf(sender_, policy.recipient_delimiter);
   for (const MailRule& rule : policy.rules->all) {
-    if (is_cluster_ && (!rule.clients.empty() || !rule.users.empty() || rule.rejection)) continue;
+    const bool names_client = !rule.clients.empty() || !rule.users.empty();
+    if (is_cluster_ && (rule.rejection || (names_client && !client.address))) continue;
     const auto by_address = client.address ? rule.clients.Find(*client.address) : std::nullopt;
     if (by_address.value_or(rule.clients.matches_others) && rule.users.Matches(users) &&
         rule.senders.Matches(senders))

@@ -50,7 +50,8 @@ struct MailRules {
 struct RuleClient {
   std::optional<smtp::IpAddress> address = std::nullopt;  // Absent for an operator's mailing.
   std::string_view user = {};
-  // The cluster has written the mail. Rules that name clients or users, reject or copy are ignored.
+  // The cluster has written the mail, so nothing rejects or copies it. Rules for clients or users
+  // apply only to a DSN, which has the `address` and `user` of its message.
   bool is_cluster = false;
 };
 

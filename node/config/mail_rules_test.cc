@@ -62,6 +62,8 @@ TEST(MailRulesTest, AMistakeIsRefusedWithItsLine) {
       {R"(add_headers: "X-A: 1\r\nBcc: x")", "only printable"},
       {R"(add_headers: "X-A")", "one header field"},
       {R"(add_headers: "x-holdfast-stream: a")", "cannot be added"},
+      {R"(remove_headers: "X-Holdfast-Stream")", "cannot be removed"},
+      {R"(senders: "<>" rewrite_sender: "a@b.example" envelope_only: true)", "never applies"},
       {R"(remove_headers: "Content-*")", "cannot be removed"},
       {R"(recipients: "bob@one.example" redirect_to: "c@d.example")", "never applies"},
       {R"(recipients: "c@d.example" redirect_to: "c@d.example")", "redirect loop"},

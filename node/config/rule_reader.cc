@@ -82,6 +82,9 @@ void ReadRemovedFields(const ConfigScope& scope, smtp::HeaderEdits* edits) {
         kRequiredFields, [&name](auto one) { return smtp::MatchesFieldName(name, one); });
     if (required != std::end(kRequiredFields)) {
       scope.ProblemAt(kField, i, format("{} cannot be removed: delivery depends on it", *required));
+    } else if (smtp::MatchesFieldName("x-holdfast-*", name)) {
+      scope.ProblemAt(kField, i,
+                      format("{} cannot be removed: Holdfast reads and removes it", name));
     } else if (!IsHeaderFieldName(name.substr(0, name.size() - name.ends_with('*')))) {
       scope.ProblemAt(kField, i,
                       format("`{}` is not the name of a header field; expected \"X-Mailer\", or "
@@ -137,6 +140,9 @@ void ReadRuleActions(const ConfigScope& scope, MailRule* rule) {
   if (!text.empty() && !rejects) scope.Problem("text", "this needs `reject: true`");
   if (envelope_only && !scope.Has("rewrite_sender"))
     scope.Problem("envelope_only", "this needs rewrite_sender");
+  if (envelope_only && !rule->senders.matches_others && rule->senders.names.size() == 1 &&
+      rule->senders.names.contains("<>"))
+    scope.Problem("envelope_only", "this never applies, because the null sender is not rewritten");
   if (rejects && delivers)
     scope.Problem("reject", "rejected mail is not changed or copied; use two rules");
   if (!rejects && !delivers) {
@@ -198,6 +204,14 @@ bool CoversOrigin(const MailRule& wide, const MailRule& narrow) {
 void CheckRuleHasEffect(const ConfigScope& scope, const MailRule& rule,
                         std::span<const MailRule> earlier) {
   for (const MailRule& other : earlier) {
+    // Not a mistake: such a rule may stop all mail for a while.
+    if (other.rejection && CoversList(other.recipients, rule.recipients) &&
+        CoversOrigin(other, rule)) {
+      return scope.Note(
+          ProblemKind::kWarning, "name", -1,
+          format("this rule has no effect on clients while the rule `{}` rejects their mail",
+                 other.name));
+    }
     const bool rewrites = rule.sender && other.sender;
     const bool redirects = !rule.redirects.empty() && !other.redirects.empty() &&
                            CoversList(other.recipients, rule.recipients);

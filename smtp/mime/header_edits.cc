@@ -71,9 +71,18 @@ std::optional<std::string> RewrittenValue(std::string_view value, std::string ad
   return WithDisplayName(DisplayNameOf(value), address);
 }
 
+// The relay has yet to act on these fields, so a wider pattern spares them.
+constexpr std::string_view kControlFieldPatterns[] = {
+    "x-holdfast-*", "x-mailgun-*", "x-smtpapi",   "x-msys-api", "x-pm-*",
+    "x-mc-*",       "x-mj-*",      "x-mailjet-*", "x-ses-*",    "x-listmonk-campaign"};
+
 bool RemovesField(const HeaderEdits& edits, std::string_view name) {
-  return std::ranges::any_of(
-      edits.removed, [name](const std::string& one) { return MatchesFieldName(one, name); });
+  return std::ranges::any_of(edits.removed, [name](const std::string& removed) {
+    return MatchesFieldName(removed, name) &&
+           std::ranges::none_of(kControlFieldPatterns, [&](std::string_view control) {
+             return MatchesFieldName(control, name) && !MatchesFieldName(control, removed);
+           });
+  });
 }
 
 }  // namespace

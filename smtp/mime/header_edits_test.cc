@@ -48,6 +48,12 @@ TEST(HeaderEditsTest, OurOwnReceivedFieldsStaySoThatALoopEnds) {
             "X-In-B: 3\r\n" + own + "X-I : 2\r\n");
 }
 
+TEST(HeaderEditsTest, AWidePatternSparesControlFields) {
+  EXPECT_EQ(EditHeader("X-Holdfast-Stream: bulk\r\nX-A: 1\r\nX-SMTPAPI: {}\r\nX-PM-Tag: t\r\n",
+                       {.removed = {"x-*", "x-pm-*"}}),
+            "X-Holdfast-Stream: bulk\r\nX-SMTPAPI: {}\r\n");
+}
+
 TEST(HeaderEditsTest, AnyFromHasOnlyTheNewAddressAfterwards) {
   constexpr const char* kParts[] = {"a", "@", "<", ">", "\"", "\\",
                                     "(", ")", ",", ":", ";",  "\r\n x"};

@@ -406,6 +406,10 @@ constexpr ReplyRow kRows[] = {
     {kSenderDomain, "55", "7.9", "policy reasons|unauthenticated", &kYahooAuth},
 
     // Outlook.com and Microsoft 365.
+    // A provider has stopped our account: Amazon SES, Microsoft 365, Zoho, cPanel, SendGrid.
+    {kRate, "", "",
+     "sending {paused,suspended} for this account|tenant has exceeded threshold|"
+     "unusual sending activity|exceeded the max emails per|maximum credits exceeded"},
     {kRate, "", "", kSenderMailboxFull, &kM365SenderFull},
     {kRate, "", "", kMailboxConnections, &kM365Connections},
     {kRecipientBusy, "", "", "recipient thread limit exceeded"},

@@ -126,9 +126,14 @@ queue::MessageState StateOf(admin::MessageState state) {
   }
 }
 
-queue::QueueFilter FilterOf(const admin::QueueFilter& filter) {
+queue::QueueFilter FilterOf(const admin::QueueFilter& filter, const PolicySettings& policy) {
   queue::QueueFilter out;
   out.destination = filter.destination();
+  // "@domain" also selects the addresses there that have routes, but uses no index.
+  const std::string at_domain = "@" + filter.destination();
+  for (const auto& [key, route] : policy.routes) {
+    if (route.pattern.ends_with(at_domain)) out.destination = at_domain;
+  }
   out.sender = filter.sender();
   out.recipient = filter.recipient();
   out.age_min = absl::Seconds(static_cast<int64_t>(filter.age_seconds_min()));

@@ -5,6 +5,7 @@
 
 #include "base/strong_id.h"
 #include "node/admin/core/attempt_makers.h"
+#include "node/config/settings.h"
 #include "node/replication/control/policy.h"
 #include "proto/admin.pb.h"
 #include "queue/queue_view.h"
@@ -12,7 +13,7 @@
 namespace holdfast::node {
 
 queue::MessageState StateOf(admin::MessageState state);
-queue::QueueFilter FilterOf(const admin::QueueFilter& filter);
+queue::QueueFilter FilterOf(const admin::QueueFilter& filter, const PolicySettings& policy);
 void FillEntry(const queue::MessageView& view, GroupId group, const AttemptMakers& makers,
                admin::QueueEntry* entry);
 void FillShow(const queue::MessageView& view, GroupId group, const AttemptMakers& makers,

@@ -104,7 +104,7 @@ absl::Status QueueHandlers::ChooseByFilter(const AdminCall& call,
                                            QueueAction action, std::vector<FoundMessage>* chosen,
                                            admin::QueueActionResponse* response) const {
   HOLDFAST_ASSIGN_OR_RETURN(QueuePosition position, QueuePosition::Parse(request.cursor()));
-  const queue::QueueFilter filter = FilterOf(request.filter());
+  const queue::QueueFilter filter = FilterOf(request.filter(), parts_.policy.Current()->settings());
   const absl::Time as_of = SelectionTime(request, parts_.clock.Now());
   if (request.dry_run()) SetTimestamp(as_of, response->mutable_as_of());
   std::optional<std::vector<LateGroup>> late;

@@ -139,7 +139,7 @@ absl::Status QueueHandlers::ListOldestFirst(const AdminCall& call,
                                             admin::QueueListResponse* response) const {
   constexpr size_t kMergedRowsMax = 5000;
   const size_t page_size = std::max<size_t>(request.page_size(), 1);
-  const queue::QueueFilter filter = FilterOf(request.filter());
+  const queue::QueueFilter filter = FilterOf(request.filter(), parts_.policy.Current()->settings());
   const AttemptMakers makers = parts_.Makers();
   std::vector<std::unique_ptr<raft::StateReader>> states;
   std::deque<GroupReader> readers;
@@ -174,7 +174,7 @@ absl::Status QueueHandlers::ListByGroup(const AdminCall& call,
                                         admin::QueueListResponse* response) const {
   HOLDFAST_ASSIGN_OR_RETURN(QueuePosition position, QueuePosition::Parse(request.page_token()));
   const size_t page_size = std::max<size_t>(request.page_size(), 1);
-  const queue::QueueFilter filter = FilterOf(request.filter());
+  const queue::QueueFilter filter = FilterOf(request.filter(), parts_.policy.Current()->settings());
   const AttemptMakers makers = parts_.Makers();
   while (position.group <= parts_.queues.size()) {
     const GroupId group{position.group};

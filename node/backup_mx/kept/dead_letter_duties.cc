@@ -150,7 +150,7 @@ void DeadLetterDuties::WriteDigests(const DutyPass& pass, const SurveyedGroups& 
     audiences_->pop_back();
     if (!next) continue;
     for (auto& notice : *next->command.mutable_kept_copies()->mutable_digest()->mutable_notices())
-      AddressOwnMail(parts_, OwnMailKind::kReport, notice.mutable_enqueue(), &next->body);
+      AddressOwnMail(parts_, notice.mutable_enqueue(), &next->body);
     parts_.groups.Propose(kDigestGroup, std::move(next->command), BodiesOf(std::move(next->body)),
                           pass.UntilAnswered());
   }

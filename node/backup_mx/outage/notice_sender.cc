@@ -84,7 +84,7 @@ bool NoticeSender::Propose(const std::string& address, const Contact& contact) {
   *command.mutable_enqueue() =
       EnqueueOwnMail({id.ToString(), message.message_id, *to, message.bytes, now,
                       policy->DestinationFor(to->destination()).retry.null_sender_expiry});
-  AddressOwnMail(parts_, OwnMailKind::kReport, command.mutable_enqueue(), &message.bytes);
+  AddressOwnMail(parts_, command.mutable_enqueue(), &message.bytes);
   UseQueueIdAsIdempotencyKey(&command);
   const GroupId group{1 + static_cast<uint32_t>(NameHash(id.text()) % parts_.queue_groups)};
   parts_.groups.Propose(group, std::move(command), BodiesOf(std::move(message.bytes)),

@@ -167,8 +167,7 @@ void MailingDuties::Propose(MailingPlan plan, Work& work) {
     command::Command& command = step.proposal.command;
     if (!command.mailing().change().notices().empty()) {
       command::Notice& summary = *command.mutable_mailing()->mutable_change()->mutable_notices(0);
-      AddressOwnMail(parts_, OwnMailKind::kReport, summary.mutable_enqueue(),
-                     &step.proposal.bodies.front());
+      AddressOwnMail(parts_, summary.mutable_enqueue(), &step.proposal.bodies.front());
     }
     auto done = [answers = work.answers, large, id = command.mailing().id(),
                  change = command.mailing().change()](const raft::ProposeResult& result) {

@@ -204,14 +204,13 @@ void Admission::Readdress(const Rules& rules, const smtp::ClientFacts& client,
                           smtp::RcptDecision* decision) const {
   const PolicySnapshot& policy = *rules.policy;
   const LocalAccounts& accounts = health_.local_accounts();
-  const bool is_postmaster = decision->redirect.has_value();  // RFC 5321 4.5.1.
   if (accounts.Contains(policy, recipient))
     decision->redirect = accounts.Resolve(policy, recipient);
   if (policy.settings().rules == nullptr) return;
   const RecipientActions actions =
       MatchingRules(policy.settings(), {client.address, client.auth_user}, sender)
           .ForRecipient(recipient);
-  if (actions.rejection && is_postmaster) return;
+  if (actions.rejection && decision->redirect) return;  // The postmaster: RFC 5321 4.5.1.
   if (actions.rejection) decision->refusal = smtp::Reply(550, {5, 7, 1}, *actions.rejection);
   decision->rules = NamesOf(actions.rules);
   const auto resolve = [&](const smtp::Path& to) {

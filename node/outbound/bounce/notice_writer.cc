@@ -172,8 +172,8 @@ std::optional<MadeNotice> NoticeWriter::MakeOne(const queue::MessageView& messag
   made.enqueue =
       EnqueueOwnMail({report.notice_id, text.message_id, *to, text.bytes, now,
                       policy.DestinationFor(to->destination()).retry.null_sender_expiry});
-  const OwnMailKind kind = plan.for_postmaster ? OwnMailKind::kReport : OwnMailKind::kDsn;
-  if (env_) AddressOwnMail(*env_, kind, &made.enqueue, &text.bytes);
+  if (env_)
+    AddressOwnMail(*env_, &made.enqueue, &text.bytes, plan.for_postmaster ? nullptr : &envelope);
   made.body = std::make_shared<const std::string>(std::move(text.bytes));
   return made;
 }

@@ -11,6 +11,13 @@
 namespace holdfast::node {
 namespace {
 
+RuleClient OwnMailClient(const command::Envelope* about) {
+  const bool is_ours = about != nullptr && about->standing() >= command::STANDING_TRUSTED;
+  const auto client = is_ours ? smtp::Endpoint::Parse(about->client()) : std::nullopt;
+  return client ? RuleClient{client->address, about->auth_user(), true}
+                : RuleClient{.is_cluster = true};
+}
+
 // Elsewhere the null sender is safer, because the postmaster's domain may not let this relay send.
 std::string ReportSender(const PolicySnapshot& policy, const std::string& destination) {
   const PolicySettings& settings = policy.settings();
@@ -55,20 +62,22 @@ command::Enqueue EnqueueOwnMail(const OwnMail& mail) {
   return enqueue;
 }
 
-void AddressOwnMail(const NodeEnv& env, OwnMailKind kind, command::Enqueue* enqueue,
-                    std::string* content) {
+void AddressOwnMail(const NodeEnv& env, command::Enqueue* enqueue, std::string* content,
+                    const command::Envelope* about) {
   const std::shared_ptr<const PolicySnapshot> policy = env.policy.Current();
   command::Envelope& envelope = *enqueue->mutable_envelope();
   command::Recipient& recipient = *envelope.mutable_recipients(0);
-  if (kind == OwnMailKind::kReport && env.level.Has(Feature::kReportSenders))
-    envelope.set_sender(ReportSender(*policy, recipient.destination()));
-  envelope.set_is_report(!envelope.sender().empty());
-  const MatchingRules rules(policy->settings(), {.is_cluster = true},
-                            MailboxPath(envelope.sender()));
+  const LocalAccounts& accounts = env.health.local_accounts();
   const smtp::Path original = MailboxPath(recipient.address());
+  if ((about == nullptr || accounts.Contains(*policy, original)) &&
+      env.level.Has(Feature::kReportSenders))
+    envelope.set_sender(ReportSender(*policy, accounts.Resolve(*policy, original).domain_key));
+  envelope.set_is_report(!envelope.sender().empty());
+  const MatchingRules rules(policy->settings(), OwnMailClient(about),
+                            MailboxPath(envelope.sender()));
   const RecipientActions actions = rules.ForRecipient(original);
-  const smtp::Path to = env.health.local_accounts().Resolve(
-      *policy, actions.redirects.empty() ? original : actions.redirects.front());
+  const smtp::Path to =
+      accounts.Resolve(*policy, actions.redirects.empty() ? original : actions.redirects.front());
   recipient.set_address(to.mailbox());
   recipient.set_destination(policy->DestinationOf(recipient.address(), to.domain_key));
   MessageActions message = rules.ForMessage();

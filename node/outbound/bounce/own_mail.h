@@ -28,11 +28,11 @@ struct OwnMail {
 command::Enqueue EnqueueOwnMail(const OwnMail& mail);
 
 struct NodeEnv;
-enum class OwnMailKind { kDsn, kReport };
 // The last step before such mail is proposed. It applies the policy's `rules`, `root_to_postmaster`
-// and `report_sender`. A DSN keeps the null sender. A redirect leads to its first address only.
-void AddressOwnMail(const NodeEnv& env, OwnMailKind kind, command::Enqueue* enqueue,
-                    std::string* content);
+// and `report_sender`. A redirect leads to its first address only.
+// `about`: the message of a DSN, which keeps the null sender unless it is for a local account.
+void AddressOwnMail(const NodeEnv& env, command::Enqueue* enqueue, std::string* content,
+                    const command::Envelope* about = nullptr);
 
 // For an Enqueue that a new leader may repeat after a long downtime. A group
 // forgets a queue id an hour after the delivery, but this key only after 90 days. Feature level 3.

@@ -113,7 +113,7 @@ void ActionAnnouncer::Publish(const DutyPass& pass, const record::Announcements&
     propose(AnnouncementEvent(action), "");
   }
   if (auto mail = WriteAnnouncementMail(state, *parts_.policy.Current(), parts_.hostname)) {
-    AddressOwnMail(parts_, OwnMailKind::kReport, mail->command.mutable_enqueue(), &mail->content);
+    AddressOwnMail(parts_, mail->command.mutable_enqueue(), &mail->content);
     propose(std::move(mail->command), mail->content);
   }
 }

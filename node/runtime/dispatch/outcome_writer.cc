@@ -9,6 +9,7 @@
 #include "node/outbound/bounce/expiry.h"
 #include "node/outbound/limits/pause_lookup.h"
 #include "node/outbound/limits/route_selector.h"
+#include "node/outbound/reputation/outcome_rules.h"
 #include "node/runtime/dispatch/keep_stamp.h"
 #include "queue/state/queue_state.h"
 #include "smtp/client/answer.h"
@@ -337,6 +338,11 @@ MadeOutcome OutcomeWriter::MakeUnknown(const queue::MessageView& message,
                                        const queue::InDoubtUnit& unit, const PolicySnapshot& policy,
                                        absl::Time now) const {
   const bool bounce = policy.settings().in_doubt_policy == InDoubtPolicy::kBounce;
+  const std::string& destination = message.units[unit.key.unit].row.destination();
+  const RouteSettings& first = policy.FirstRouteFor(destination, message.row.envelope().sender());
+  const Pause* const fallback = policy.FallbackRecord(first, destination);
+  const bool stays =
+      first.fallback != nullptr && (fallback == nullptr || fallback->from > unit.since);
   MadeOutcome made;
   command::AttemptOutcome& outcome = made.outcome;
   SetAttempt(unit.key, unit.attempt, &outcome);
@@ -360,6 +366,7 @@ MadeOutcome OutcomeWriter::MakeUnknown(const queue::MessageView& message,
     }
     one.set_result(bounce ? command::RESULT_BOUNCED : command::RESULT_DEFERRED);
     one.set_enhanced(bounce ? "5.4.2" : "4.4.2");
+    if (stays && !bounce) one.set_rule(std::string(RuleName(OutcomeRule::kInDoubtAtFirstHop)));
     one.set_text("The outcome of the last attempt is not known: its node stopped meanwhile");
     if (!bounce) continue;
     NoticeFact fact;

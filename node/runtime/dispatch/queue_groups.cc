@@ -54,8 +54,9 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
   runner_ = std::make_unique<AttemptRunner>(
       AttemptRunnerOptions{options.hostname, options.attempts, &parts.own_hosts, &logins_},
       std::move(edges), parts.store, *intents, parts.clock);
-  fallbacks_ = std::make_unique<RouteFallbacks>(
-      RouteFallbacks::Parts{parts_, *runner_, logins_, outbound_, successes_});
+  fallbacks_ = std::make_unique<RouteFallbacks>(RouteFallbacks::Parts{
+      parts_, *runner_, logins_, outbound_, successes_,
+      [this](GroupId group, const auto& ids) { duties_[Place(group)]->ProposeRetry(ids); }});
   MakePathMonitor();
   MakeOutageService();
   judge_ = std::make_unique<AttemptJudge>(

@@ -22,6 +22,31 @@ constexpr absl::Duration kFirstHopSilenceMax = absl::Seconds(25);
 constexpr absl::Duration kOwnFaultDelay = absl::Seconds(25);
 constexpr int kSuspicionsPerInterval = 6;
 constexpr size_t kFallbackReplyBytesMax = 300;
+constexpr size_t kRefusedMailboxesMin = 3;
+constexpr size_t kFallbackDeferredMax = 10'000;
+constexpr size_t kFallbackRetriesPerCommand = 200;
+
+// For a reply to MAIL or a later command.
+HopFailure HopFailureOfReply(const smtp::RecipientOutcome& failure, const RouteSettings& route) {
+  using enum HopFailure;
+  using enum smtp::ReplyCause;
+  const smtp::ReplyMeaning& meaning = failure.answer.meaning;
+  const bool is_provider = route.pattern == "*" && !route.lmtp;
+  if (failure.answer.code == 421 || (meaning.rule && meaning.wait > absl::ZeroDuration()))
+    return kYes;
+  for (const smtp::ReplyCause cause : {kRate, kSession, kUnencrypted, kClientAddress}) {
+    if (meaning.IsCertainly(cause)) return kYes;
+  }
+  if (meaning.cause == kAccount) return meaning.rule ? kYes : kPerhaps;
+  if (meaning.IsCertainly(kRelaying)) return is_provider ? kPerhaps : kNo;
+  const bool is_at_mail = failure.phase == smtp::Phase::kMail;
+  if (failure.phase == smtp::Phase::kRcpt || (!is_at_mail && !is_provider)) return kNo;
+  // A provider does not have the recipient's mailbox, so it speaks of ours.
+  const smtp::ReplyCause said = meaning.row == nullptr ? kUnknown : meaning.row->cause;
+  if ((said == kMailboxDisabled || said == kMailboxFull) && (is_at_mail || route.login))
+    return is_provider ? kYes : kPerhaps;
+  return meaning.certain && meaning.cause != kServer ? kNo : kPerhaps;
+}
 
 const RouteSettings& RouteOfTask(const AttemptTask& task) {
   return task.policy->RouteFor(task.destination, task.mailer.sender);
@@ -29,42 +54,48 @@ const RouteSettings& RouteOfTask(const AttemptTask& task) {
 
 }  // namespace
 
-bool CallsForFallback(const smtp::RecipientOutcome& failure, const RouteSettings& route) {
-  using enum smtp::ReplyCause;
+HopFailure HopFailureOf(const smtp::RecipientOutcome& failure, const RouteSettings& route) {
+  using enum HopFailure;
   const bool is_temporary = failure.outcome == smtp::OutcomeClass::kTemporary;
-  if (!is_temporary && failure.outcome != smtp::OutcomeClass::kPermanent) return false;
+  if (!is_temporary && failure.outcome != smtp::OutcomeClass::kPermanent) return kNo;
   const bool is_configured = route.kind != NextHopKind::kMx;
   if (failure.phase < smtp::Phase::kMail)
-    return failure.about > smtp::About::kRecipient && (is_temporary || is_configured);
-  if (!is_configured) return false;
-  if (!failure.answer.from_remote) return is_temporary && failure.about == smtp::About::kHost;
-  const smtp::ReplyMeaning& meaning = failure.answer.meaning;
-  if (failure.phase == smtp::Phase::kRcpt && meaning.scope == smtp::ReplyScope::kMailbox &&
-      !meaning.rule)
-    return false;
-  if (meaning.wait > absl::ZeroDuration() || failure.answer.code == 421) return true;
-  switch (meaning.cause) {
-    case kAccount:
-    case kSession:
-    case kUnencrypted:
-    case kRate:
-    case kClientAddress:
-      return meaning.certain || failure.phase == smtp::Phase::kMail;
-    case kRelaying:
-      return meaning.certain && route.pattern == "*";
-    case kSize:
-    case kContent:
-    case kNoSuchRecipient:
-    case kGreylisting:
-      return false;
-    default:
-      break;
-  }
-  if (failure.phase == smtp::Phase::kMail)
-    return !meaning.certain || meaning.scope != smtp::ReplyScope::kSender;
-  if (failure.phase == smtp::Phase::kRcpt || route.pattern != "*" || route.lmtp) return false;
-  // A provider does not have the recipient's mailbox, so it speaks of ours.
-  return is_temporary || (route.login && meaning.scope == smtp::ReplyScope::kMailbox);
+    return failure.about > smtp::About::kRecipient && (is_temporary || is_configured) ? kYes : kNo;
+  if (!is_configured) return kNo;
+  if (failure.answer.from_remote) return HopFailureOfReply(failure, route);
+  return is_temporary && failure.about == smtp::About::kHost ? kYes : kNo;
+}
+
+bool RouteFallbacks::AddEvidence(const AttemptTask& task, const PausedMail& scope) {
+  const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();
+  const Pause* const pause = pauses ? pauses->Find({scope.kind, scope.place}) : nullptr;
+  if (pause != nullptr && pause->is_tested() && pause->Holds(parts_.clock.Now())) return true;
+  const std::string& sender = task.mailer.sender;
+  if (sender.empty()) return false;
+  const std::string name = scope.RecordName();
+  const auto has_worked = [&](std::string_view one) {
+    return parts_.successes.Last({.host = name, .sender = one}) > absl::InfinitePast();
+  };
+  Evidence& evidence = evidence_.try_emplace(name, Evidence{{}, sender}).first->second;
+  evidence.blames_sender &=
+      sender == evidence.first_sender && has_worked("*") && !has_worked(sender);
+  if (evidence.mailboxes.size() < kRefusedMailboxesMin)
+    evidence.mailboxes.insert(task.recipients.front().recipient.mailbox);
+  return evidence.mailboxes.size() == kRefusedMailboxesMin && !evidence.blames_sender;
+}
+
+void RouteFallbacks::RetryDeferred(const std::string& record_name, size_t count_max) {
+  std::map<GroupId, std::set<std::string>> batches;
+  std::erase_if(deferred_, [&](const Deferred& one) {
+    if (one.record_name != record_name || count_max == 0) return false;
+    --count_max;
+    std::set<std::string>& batch = batches[one.group];
+    batch.insert(one.queue_id);
+    if (batch.size() == kFallbackRetriesPerCommand)
+      parts_.retry(one.group, std::exchange(batch, {}));
+    return true;
+  });
+  for (const auto& [group, batch] : batches) parts_.retry(group, batch);
 }
 
 bool RouteFallbacks::IsPaused(const PolicySnapshot& policy, const RouteSettings& fallback) const {
@@ -93,7 +124,9 @@ absl::Status RouteFallbacks::Prepare(AttemptTask& task) {
   const RouteSettings& first = policy->FirstRouteFor(task.destination, task.mailer.sender);
   const Pause* const record = policy->FallbackRecord(first, task.destination);
   if (record == nullptr) return absl::OkStatus();
-  if (record->test->trial_bytes_min > 0 && ClaimTrial(*record, nullptr)) {
+  // The provider may refuse the null sender at any time.
+  if (record->test->trial_bytes_min > 0 && (!task.mailer.sender.empty() || first.sender == "<>") &&
+      ClaimTrial(*record, nullptr)) {
     task.policy = policy->WithoutPauses();
     task.tests_first_hop = true;
     // Its permit and its slot's connection are those of the fallback.
@@ -137,21 +170,33 @@ void RouteFallbacks::Observe(const AttemptTask& task, AttemptFacts* facts) {
   const AttemptReport& report = facts->report;
   facts->is_in_doubt_at_first_hop = task.last_rule == RuleName(OutcomeRule::kInDoubtAtFirstHop);
   const RouteSettings& route = RouteOfTask(task);
-  if (route.fallback == nullptr || report.hosts.empty()) return;
-  facts->is_in_doubt_at_first_hop |= report.HasOutcome(smtp::OutcomeClass::kInDoubt);
+  if ((route.fallback == nullptr && !route.is_fallback) || report.hosts.empty()) return;
   const smtp::RecipientOutcome* failure = nullptr;
+  HopFailure worst = HopFailure::kNo;
   for (size_t i = 0; i < report.outcomes.size(); ++i) {
-    facts->recipients[i].calls_for_fallback = CallsForFallback(report.outcomes[i], route);
-    if (facts->recipients[i].calls_for_fallback) failure = &report.outcomes[i];
+    const HopFailure kind = HopFailureOf(report.outcomes[i], route);
+    facts->recipients[i].calls_for_fallback = kind != HopFailure::kNo && !route.is_fallback;
+    if (kind > worst) failure = &report.outcomes[i];
+    worst = std::max(worst, kind);
   }
-  const std::string name = FallbackScope(route, task.destination).RecordName();
+  const PausedMail scope = FallbackScope(
+      task.policy->FirstRouteFor(task.destination, task.mailer.sender), task.destination);
+  const std::string name = scope.RecordName();
+  if (failure != nullptr) deferred_.push_back({name, task.group, task.queue_id});
+  if (deferred_.size() > kFallbackDeferredMax) deferred_.pop_front();
+  if (route.is_fallback) return;
+  facts->is_in_doubt_at_first_hop |= report.HasOutcome(smtp::OutcomeClass::kInDoubt);
+  if (report.HasOutcome(smtp::OutcomeClass::kDelivered) && !task.mailer.sender.empty()) {
+    parts_.successes.Add({.host = name, .sender = "*"}, report.started);
+    parts_.successes.Add({.host = name, .sender = task.mailer.sender}, report.started);
+  }
   if (parts_.policy.Current()->FallbackRecord(route, task.destination) != nullptr) {
     facts->has_switched_route = true;
     facts->fallback_wait = absl::Microseconds(1);
     if (task.tests_first_hop && failure == nullptr &&
         report.HasOutcome(smtp::OutcomeClass::kDelivered))
       working_.insert(name);
-  } else if (failure != nullptr) {
+  } else if (failure != nullptr && (worst == HopFailure::kYes || AddEvidence(task, scope))) {
     facts->fallback_wait = Suspect(task, route, failure->answer.ToString(),
                                    /*needs_message=*/failure->phase >= smtp::Phase::kMail);
     // Other mail has passed since its last try, so the failure is this message's own.
@@ -181,10 +226,13 @@ void RouteFallbacks::OnSlow(const SlowAttempt& slow) {
 }
 
 void RouteFallbacks::OnRecorded(const queue::AttemptRecorded& attempt, const std::string& sender) {
-  if (suspicions_.empty() || attempt.delivered == 0 || attempt.deferred > 0) return;
+  if ((suspicions_.empty() && evidence_.empty()) || attempt.delivered == 0 || attempt.deferred > 0)
+    return;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const RouteSettings& route = policy->RouteFor(attempt.destination, sender);
-  const auto found = suspicions_.find(FallbackScope(route, attempt.destination).RecordName());
+  const std::string name = FallbackScope(route, attempt.destination).RecordName();
+  evidence_.erase(name);
+  const auto found = suspicions_.find(name);
   if (found == suspicions_.end()) return;
   // A message that was under way when the quota ran out says nothing.
   const Suspicion& suspicion = found->second;
@@ -224,7 +272,13 @@ void RouteFallbacks::Review(const PolicySnapshot& policy, const Pause& record) {
     end = "it has lasted an hour";
   }
   if (end != nullptr) pause_store_.End(record, end);
-  if (end != nullptr || test.trial_bytes_min > 0 || now < test.next_trial) return;
+  if (end != nullptr || now < test.next_trial) return;
+  if (test.trial_bytes_min > 0) {
+    // While the fallback fails too, its backoff would leave no message for the trial.
+    if (parts_.clock.SinceBoot() < next_nudge_) return;
+    next_nudge_ = parts_.clock.SinceBoot() + absl::Seconds(1);
+    return RetryDeferred(name, 1);
+  }
   ClaimTrial(record, [this, name, test](bool is_claimed) {
     if (!is_claimed) return;
     parts_.runner.Probe({test.destination, test.sender, parts_.policy.Current()->WithoutPauses()},
@@ -246,6 +300,7 @@ void RouteFallbacks::Tick() {
     const std::string name = record.mail.RecordName();
     in_force_[name] = *record.test;
     if (ended.erase(name) == 0) {
+      RetryDeferred(name, kFallbackDeferredMax);
       Log(LogLevel::kWarn, "fallback_began",
           {{"next_hop", record.mail.place}, {"reason", record.reason}});
     }
@@ -255,6 +310,8 @@ void RouteFallbacks::Tick() {
     const RouteSettings& first = policy->FirstRouteFor(test.destination, test.sender);
     Log(LogLevel::kInfo, "fallback_ended",
         {{"next_hop", FallbackScope(first, test.destination).place}});
+    evidence_.erase(name);
+    RetryDeferred(name, kFallbackDeferredMax);
     if (first.login) parts_.logins.Reopen(first);
   }
   std::erase_if(working_, [this](const std::string& name) { return !in_force_.contains(name); });

@@ -10,12 +10,14 @@
 // Lifetime: everything in Parts outlives it. Stop the apply context and the io threads before
 //           destroying it.
 // Limits:   a route by MX records switches for each destination, for at most 200 at a time.
+//           A switch retries the last 10,000 messages that this node has deferred on such routes.
 #pragma once
 
 #include <map>
 #include <set>
 #include <string>
 
+#include <deque>
 #include "node/outbound/delivery/attempt_runner.h"
 #include "node/outbound/reputation/attempt_facts.h"
 #include "node/outbound/reputation/pause_store.h"
@@ -25,8 +27,10 @@
 
 namespace holdfast::node {
 
-// Whether the failure shows that the route's next hop takes no mail from us now.
-bool CallsForFallback(const smtp::RecipientOutcome& failure, const RouteSettings& route);
+// Whether a failure shows that the route's next hop takes no mail from us now. kPerhaps: it may as
+// well concern one message or address, so only the same for several mailboxes counts.
+enum class HopFailure { kNo, kPerhaps, kYes };
+HopFailure HopFailureOf(const smtp::RecipientOutcome& failure, const RouteSettings& route);
 
 class RouteFallbacks {
  public:
@@ -35,6 +39,7 @@ class RouteFallbacks {
     ProviderAuthGate& logins;
     const OutboundMonitor& outbound;
     RecentSuccesses& successes;
+    std::function<void(GroupId, const std::set<std::string>& queue_ids)> retry = nullptr;
   };
   explicit RouteFallbacks(const Parts& parts) : parts_(parts), pause_store_(parts) {}
 
@@ -59,6 +64,20 @@ class RouteFallbacks {
     absl::Time since;
   };
 
+  struct Evidence {
+    std::set<std::string> mailboxes;
+    std::string first_sender;
+    bool blames_sender = true;
+  };
+  struct Deferred {
+    std::string record_name;
+    GroupId group;
+    std::string queue_id;
+  };
+
+  // Notes a failure of the kind kPerhaps. Returns whether there are enough of them.
+  bool AddEvidence(const AttemptTask& task, const PausedMail& scope);
+  void RetryDeferred(const std::string& record_name, size_t count_max);
   // Returns the time until the switch; nullopt if there can be none.
   std::optional<absl::Duration> Suspect(const AttemptTask& task, const RouteSettings& route,
                                         const std::string& why, bool needs_message);
@@ -72,8 +91,11 @@ class RouteFallbacks {
   PauseStore pause_store_;
   // These are by record name.
   std::map<std::string, Suspicion> suspicions_;
+  std::map<std::string, Evidence> evidence_;  // Since the last delivery.
   std::map<std::string, PauseTest> in_force_;
   std::set<std::string> working_;  // A test has passed, and the end is not written yet.
+  std::deque<Deferred> deferred_;
+  absl::Duration next_nudge_;
   absl::Duration next_claim_;
 };
 

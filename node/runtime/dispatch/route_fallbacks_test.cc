@@ -8,8 +8,8 @@
 namespace holdfast::node {
 namespace {
 
-bool ReplyCallsForFallback(smtp::Phase phase, std::string_view line,
-                           NextHopKind kind = NextHopKind::kHost) {
+HopFailure FailureOfLine(smtp::Phase phase, std::string_view line,
+                         NextHopKind kind = NextHopKind::kHost) {
   RouteSettings route;
   route.pattern = "*";
   route.kind = kind;
@@ -25,21 +25,32 @@ bool ReplyCallsForFallback(smtp::Phase phase, std::string_view line,
   const smtp::Refusal refusal = smtp::JudgeRefusal(phase, failure.answer, {});
   failure.outcome = refusal.outcome;
   failure.about = refusal.about;
-  return CallsForFallback(failure, route);
+  return HopFailureOf(failure, route);
 }
 
 TEST(RouteFallbacksTest, AFaultOfTheProviderOrOfOurAccountCallsForIt) {
   using enum smtp::Phase;
-  for (const auto& [phase, reply] : {std::pair(kGreeting, "554 No service"),
-                                     {kMail, "550 5.7.1 Account suspended"},
-                                     {kMail, "451 Maximum credits exceeded"},
-                                     {kRcpt, "554 5.7.1 Relay access denied"},
-                                     {kRcpt, "550 5.7.1 Sending quota exceeded"},
-                                     {kFinalDot, "451 4.3.0 Internal error"},
-                                     {kFinalDot, "550 5.7.1 Your account has been disabled"}}) {
-    EXPECT_TRUE(ReplyCallsForFallback(phase, reply)) << reply;
-    EXPECT_EQ(ReplyCallsForFallback(phase, reply, NextHopKind::kMx), phase == kGreeting) << reply;
+  for (const auto& [phase, reply] :
+       {std::pair(kGreeting, "554 No service"),
+        {kMail, "550 5.7.1 Account suspended"},
+        {kMail, "451 Maximum credits exceeded"},
+        {kFinalDot, "554 Message rejected: Sending paused for this account."},
+        {kRcpt, "550 Domain a.test has exceeded the max emails per hour (200) allowed."},
+        {kRcpt, "550 5.7.1 Sending quota exceeded"},
+        {kFinalDot, "550 5.7.705 Access denied, tenant has exceeded threshold"},
+        {kFinalDot, "550 5.7.1 Your account has been disabled"}}) {
+    EXPECT_EQ(FailureOfLine(phase, reply), HopFailure::kYes) << reply;
+    EXPECT_EQ(FailureOfLine(phase, reply, NextHopKind::kMx) == HopFailure::kYes, phase == kGreeting)
+        << reply;
   }
+}
+
+TEST(RouteFallbacksTest, AReplyThatMayConcernOneMessageNeedsMoreEvidence) {
+  using enum smtp::Phase;
+  for (const auto& [phase, reply] : {std::pair(kRcpt, "554 5.7.1 Relay access denied"),
+                                     {kMail, "550 No"},
+                                     {kFinalDot, "451 4.3.0 Internal error"}})
+    EXPECT_EQ(FailureOfLine(phase, reply), HopFailure::kPerhaps) << reply;
 }
 
 TEST(RouteFallbacksTest, ARefusedRecipientSenderOrMessageDoesNot) {
@@ -51,7 +62,7 @@ TEST(RouteFallbacksTest, ARefusedRecipientSenderOrMessageDoesNot) {
         {kMail, "553 5.7.1 Sender address rejected: not owned by user"},
         {kMail, "552 5.3.4 Message too large"},
         {kFinalDot, "554 5.7.1 Rejected as spam"}}) {
-    EXPECT_FALSE(ReplyCallsForFallback(phase, reply)) << reply;
+    EXPECT_EQ(FailureOfLine(phase, reply), HopFailure::kNo) << reply;
   }
 }
 

@@ -39,7 +39,7 @@ std::string ConvertRoute(const node::PolicySettings& policy, const std::string& 
   const node::RouteSettings* route = nullptr;
   for (const std::string& pattern : PatternsMatching(domain)) {
     for (const auto& [key, one] : policy.routes) {
-      if (one.pattern != pattern) continue;
+      if (one.pattern != pattern || one.is_fallback) continue;
       if (one.sender.empty()) {
         route = &one;
       } else {
@@ -48,21 +48,27 @@ std::string ConvertRoute(const node::PolicySettings& policy, const std::string& 
     }
     if (route != nullptr) break;
   }
-  if (route->login) lose(*route, "a login, which hosted domains lack");
-  if (!route->client_certificate.empty())
-    lose(*route, "a client_certificate, which hosted domains lack");
-  if (!route->ehlo_name.empty()) lose(*route, "an ehlo_name, which hosted domains lack");
-  if (route->implicit_tls != (route->port == 465)) {
-    lose(*route, "implicit_tls, which for hosted domains follows from port 465");
+  std::string primary;
+  for (; route != nullptr; route = route->fallback.get()) {
+    if (route->login) lose(*route, "a login, which hosted domains lack");
+    if (!route->client_certificate.empty())
+      lose(*route, "a client_certificate, which hosted domains lack");
+    if (!route->ehlo_name.empty()) lose(*route, "an ehlo_name, which hosted domains lack");
+    if (route->implicit_tls != (route->port == 465)) {
+      lose(*route, "implicit_tls, which for hosted domains follows from port 465");
+    }
+    if (route->tls != profile.tls) {
+      lose(*route,
+           format("another `tls` than the profile `{}`; select one with --profile", profile.name));
+    }
+    node::PrimaryAddress address{route->kind, route->host, route->port, route->lmtp};
+    if (route->kind == node::NextHopKind::kMx)
+      address = {node::NextHopKind::kMxOf, domain, route->port};
+    if (primary.starts_with("lmtp:") && !route->lmtp)
+      lose(*route, "an SMTP fallback for an LMTP host");
+    primary += (primary.empty() ? "" : ",") + address.ToString();
   }
-  if (route->tls != profile.tls) {
-    lose(*route,
-         format("another `tls` than the profile `{}`; select one with --profile", profile.name));
-  }
-  if (route->kind == node::NextHopKind::kMx) {
-    return node::PrimaryAddress{node::NextHopKind::kMxOf, domain, route->port}.ToString();
-  }
-  return node::PrimaryAddress{route->kind, route->host, route->port, route->lmtp}.ToString();
+  return primary;
 }
 
 size_t OffsetInText(const std::string& text, TextFormat::ParseLocation place) {

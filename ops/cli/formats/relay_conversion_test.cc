@@ -19,6 +19,15 @@ TEST(RelayConversionTest, TheRestOfThePolicyKeepsItsText) {
   EXPECT_TRUE(plan->losses.empty());
 }
 
+TEST(RelayConversionTest, AFallbackBecomesTheSecondHost) {
+  const auto plan = PlanRelayConversion(
+      "relay_domains { domain: 'a.example' } routes { destination: 'a.example' next_hop: "
+      "'[one.example]' fallback { next_hop: '[two.example]' } }",
+      {"a.example"}, "default");
+  ASSERT_TRUE(plan.ok()) << plan.status();
+  EXPECT_EQ(plan->domains.at(0).primary, "[one.example],[two.example]");
+}
+
 TEST(RelayConversionTest, OtherEntriesInTheSameBracketsStay) {
   const auto plan =
       PlanRelayConversion("relay_domains: [{ domain: 'a.example' }, { domain: 'b.example' }]",

@@ -4,6 +4,7 @@ import base64
 import contextlib
 import itertools
 import os
+import re
 import shlex
 import sys
 import tempfile
@@ -76,6 +77,10 @@ def a_refused_recipient_stays_with_the_first(two):
     two.first.answers = {"RCPT": lambda session: "550 5.1.1 No such user" if "gone" in session.last["RCPT"] else None}
     two.send(3, "gone")
     two.world.wait_for("app@outside.test", 3)
+    two.first.answers = {"RCPT": "554 5.7.1 Relay access denied"}
+    denied = two.send(1)
+    two.wait(lambda: len(two.first.said(f"RCPT TO:<{denied[0].upper()}")) > 4, "it is retried there")
+    two.expect_return()
     expect(not two.second.said("MAIL") and not two.actions(), two.second.heard)
 
 
@@ -98,7 +103,7 @@ def a_refusing_provider(two, verb, reply):
     two.first.answers = {verb: reply}
     two.first.close()
     two.first.open()
-    seconds = two.arrive(two.second, two.send())
+    seconds = two.arrive(two.second, two.send(9))
     connections = two.first.connections
     two.wait(lambda: two.arrive(two.second, two.send(1)) and two.first.connections > connections, "a test", poll=0.5)
     expect(two.actions(), "a failed test has ended the fallback")
@@ -124,6 +129,35 @@ def an_unanswered_dot_and_paused_mail_wait_for_the_first(two):
     two.expect_return()
 
 
+def a_dot_that_a_crash_left_unanswered_waits_for_the_first(two):
+    held = []
+    two.first.answers = {"DOT": lambda session: held.append(session.last["EHLO"]) or scripted_smtp.SILENCE}
+    doubtful = two.send(1)
+    sender = two.world.nodes[int(two.wait(lambda: held, "the dot")[0].removesuffix(".test")[-1]) - 1]
+    sender.kill()
+    two.first.close()
+    sender.start()
+    sender.wait_admin_service()
+    two.wait(lambda: any(re.search(rf"to={doubtful[0]}.*may have the message", node.log_text())
+                         for node in two.world.nodes), "it waits")
+    two.first.answers = {}
+    two.first.open()
+    two.arrive(two.first, doubtful)
+    two.expect_return()
+
+
+def mail_returns_while_the_fallback_is_down(two):
+    two.first.answers = {"MAIL": "550 5.7.1 Sending quota exceeded"}
+    two.second.close()
+    sent = two.send()
+    two.wait(two.actions, "the switch", poll=0.5)
+    two.first.answers = {}
+    seconds = two.arrive(two.first, sent)
+    two.second.open()
+    two.expect_return(needs_mail=True)
+    return f"delivered after {seconds:.0f} s"
+
+
 def a_primary_has_a_second_host(two):
     with scripted_smtp.Host() as first, scripted_smtp.Host() as second:
         command = guide.block(PAGE, "hosted add").replace("[mail1.customer.example]", first.hop)
@@ -141,12 +175,14 @@ def main():
     with contextlib.ExitStack() as stack:
         two = Providers(stack)
         for case in (a_refused_recipient_stays_with_the_first, an_unreachable_provider,
-                     an_unanswered_dot_and_paused_mail_wait_for_the_first, a_primary_has_a_second_host):
+                     an_unanswered_dot_and_paused_mail_wait_for_the_first, a_primary_has_a_second_host,
+                     mail_returns_while_the_fallback_is_down):
             counter.run(case.__name__.replace("_", " "), case, two)
         for verb, reply in (("AUTH", "535 5.7.8 Authentication failed"), ("MAIL", "550 5.7.1 Account suspended"),
-                            ("DOT", "550 5.4.5 Daily user sending limit exceeded")):
+                            ("DOT", "550 5.4.5 Daily user sending limit exceeded"), ("DOT", "451 Unclear")):
             counter.run(f"a provider that answers {verb} with {reply}", a_refusing_provider, two, verb, reply)
         counter.run_long("a provider that is silent", a_refusing_provider, two, "GREETING", scripted_smtp.SILENCE)
+        counter.run("a crash after the dot", a_dot_that_a_crash_left_unanswered_waits_for_the_first, two)
     return counter.finish()
 
 

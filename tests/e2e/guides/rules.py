@@ -119,6 +119,8 @@ def staging_reaches_no_customer(world):
     expect(b"\r\nX-Environment: staging\r\n" in got.content, got.content)
     for address in ("one@customer.example", "two@customer.example", QA):
         expect_traced(world, "--to", address, "Two@customer.example")
+    send(world, STAGING, "one@customer.example", ["reject@shop.example"])
+    expect(b"delivery-status" in world.wait_for(QA, 2)[1].content, "the bounce is redirected")
     world.add_user("intranet")
     refused = send(world, TRUSTED, SENDER, ["one@customer.example", "desk@shop.example"], user="intranet")
     expect_equal(refused, {"one@customer.example": (550, b"5.7.1 Only internal recipients (rule internal-only)")},
@@ -193,6 +195,8 @@ def reports_pass_a_provider_that_refuses_the_null_sender(world):
         report = wait_until(lambda: [one for one in provider.taken if b"gone@far.example" in one.content], SECONDS,
                             lambda: f"a digest:\n{world.node.log_tail()}")[0]
         expect(POSTMASTER in report.mail and POSTMASTER in email.message_from_bytes(report.content)["From"], report)
+        send(world, TRUSTED, "root@relay.shop.example", ["gone@far.example"])
+        wait_until(lambda: any(b"delivery-status" in one.content for one in provider.taken), SECONDS, "root's DSN")
         drain(world)
 
 
@@ -201,12 +205,14 @@ def one_address_has_its_own_route(world):
         world.set_policy(COMMON + recipe("tickets@").replace("[helpdesk.shop.example]", helpdesk.hop))
         world.node.cli("destination", "pause", "shop.example", "--for", "1h", "--reason", "test")
         send(world, TRUSTED, SENDER, ["Tickets@shop.example", "anna@shop.example"])
+        send(world, TRUSTED, SENDER, ["tickets@shop.example"])
+        expect_equal(len(world.node.cli_json("queue", "list", "--destination", "shop.example")["messages"]), 2, "list")
         explained = world.node.cli("explain", "tickets@shop.example").stdout
         expect(str(helpdesk.port) in explained and "the pause" in explained and not helpdesk.taken, explained)
         world.node.cli("destination", "resume", "shop.example")
         drain(world)
-        expect_equal((helpdesk.delivered(), list(world.wait_for("anna@shop.example")[0].recipients)),
-                     (["Tickets@shop.example"], ["anna@shop.example"]), "recipients")
+        expect_equal((sorted(helpdesk.delivered()), list(world.wait_for("anna@shop.example")[0].recipients)),
+                     (["Tickets@shop.example", "tickets@shop.example"], ["anna@shop.example"]), "recipients")
 
 
 def old_devices_log_in_only_where_allowed(world):
