@@ -158,6 +158,7 @@ nav:
       - Consensus: design/consensus.md
       - Failover: design/failover.md
       - Membership: design/membership.md
+      - Member settings: design/member-settings.md
       - Rebuilding a store: design/rebuild.md
       - Storage: design/storage.md
       - Salvage: design/salvage.md

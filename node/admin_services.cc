@@ -10,6 +10,7 @@
 #include "node/admin/core/peer_findings.h"
 #include "node/admin/maintenance/cluster_scrub.h"
 #include "node/admin/maintenance/maintenance_service.h"
+#include "node/admin/maintenance/member_service.h"
 #include "node/admin/maintenance/revocation_service.h"
 #include "node/admin/services/backup_service.h"
 #include "node/admin/services/block_service.h"
@@ -307,10 +308,23 @@ void AdminServices::AddServices() {
       {node_.env(), *node_.relay, state_, *node_.host, *node_.store, FreshRowsOf(node_.env())}));
   services_.push_back(MakeOverviewService(*overview_, clock_));
   services_.push_back(MakeRevocationService(*node_.records, state_.level));
-  services_.push_back(MakeMaintenanceService(
-      {node_.env(), settings_, *node_.cluster, *node_.records, node_.process.config_file,
-       node_.process.restart, *scrubber_, node_.relay->rebuilds(), node_.process.reexecute,
-       *questions_context_}));
+  member_context_ = node_.shutdown.Make<ThreadContext>(StopPhase::kAdmin, "hf-member", 2);
+  const MaintenanceParts maintenance{node_.env(),
+                                     settings_,
+                                     *node_.cluster,
+                                     *node_.records,
+                                     node_.process.config_file,
+                                     node_.process.restart,
+                                     *scrubber_,
+                                     node_.relay->rebuilds(),
+                                     node_.process.reexecute,
+                                     *questions_context_,
+                                     node_.room,
+                                     *member_context_,
+                                     node_.process.config_text,
+                                     node_.process.has_started};
+  services_.push_back(MakeMaintenanceService(maintenance));
+  services_.push_back(MakeMemberService(maintenance, node_.domains->checks()));
 }
 
 CallAuthorizer AdminServices::MakeAuthorizer() const {

@@ -73,6 +73,7 @@ class AdminServices {
   const Clock& clock_ = node_.clock;
   // Serves operators' requests from other nodes.
   std::unique_ptr<ThreadContext> questions_context_;
+  std::unique_ptr<ThreadContext> member_context_;
   std::unique_ptr<NodeStatus> status_;
   std::unique_ptr<QueueHandlers> queue_;
   std::unique_ptr<Doctor> doctor_;

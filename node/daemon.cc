@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/log_writer.h"
 #include "base/status.h"
+#include "node/admin/maintenance/member_file.h"
 #include "node/common/guarded_clock.h"
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
@@ -23,7 +24,6 @@ namespace {
 
 constexpr int kFatal = 1;
 constexpr int kBadConfiguration = 2;
-constexpr int kRestart = 75;    // EX_TEMPFAIL.
 constexpr int kReexecute = -1;  // Not an exit code.
 
 int Refuse(int code, const absl::Status& status) {
@@ -99,7 +99,8 @@ void Reload(Node& node, const NodeSettings& running, const std::string& running_
   }
   if (config_file.empty()) return;
   node.CheckPolicyFile();
-  const FileText file = ReadConfigFile(config_file);
+  FileText file = ReadConfigFile(config_file);
+  file.text = WithSavedSettings(file.text);
   const ConfigResult<NodeSettings> config =
       ReadNodeConfig(file.text, {.to_run = true, .memory_limit_bytes = running.memory_limit_bytes});
   if (!file.problems.empty() || !config.ok()) {
@@ -156,9 +157,11 @@ int RunNode(const ConfigResult<NodeSettings>& config, const std::string& config_
     };
   };
   const bool keeps_rights = settings.user.empty() || geteuid() != 0;
+  std::atomic<bool> started{false};
   Node node(settings, ProcessClock(), levels,
-            {config_file, end_with(kRestart), console_files,
-             end_with(keeps_rights ? kReexecute : kRestart)});
+            {config_file, end_with(kRestartExitCode), console_files,
+             end_with(keeps_rights ? kReexecute : kRestartExitCode), config_text,
+             [&started] { return started.load(); }});
   // Low ports need root, the data directory must belong to whom we become.
   if (absl::Status status = node.Bind(); !status.ok()) {
     return Refuse(IsBindFailure(status) ? kFatal : kBadConfiguration, status);
@@ -172,6 +175,7 @@ int RunNode(const ConfigResult<NodeSettings>& config, const std::string& config_
                        status.code() == absl::StatusCode::kInternal;
     return Refuse(fatal ? kFatal : kBadConfiguration, status);
   }
+  started = true;
   (void)NotifySystemd("READY=1");  // Nobody may be listening.
   while (true) {
     int number = 0;
@@ -193,7 +197,7 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
               const std::string& config_file, LevelRange levels,
               std::span<const ConsoleFile> console_files) {
   const int code = RunNode(config, config_text, config_file, levels, console_files);
-  if (code == kReexecute) return Refuse(kRestart, RestartProcess());
+  if (code == kReexecute) return Refuse(kRestartExitCode, RestartProcess());
   FinishLog();
   return code;
 }

@@ -12,6 +12,8 @@
 
 namespace holdfast::node {
 
+inline constexpr int kRestartExitCode = 75;  // EX_TEMPFAIL.
+
 // Runs until SIGTERM or SIGINT. 0: stopped; 1: fatal at run time, or an address is in use or
 // missing; 2: the configuration can't be used here (a data directory that is locked or of another
 // format); 75: an operator requested a restart. `config` was read from `config_text`, which

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/admin/maintenance/member_records.h"
 #include "node/admin/services/acme_service.h"
 #include "node/admin/services/dkim_service.h"
 #include "node/admin/services/domain_service.h"
@@ -20,6 +21,14 @@ DkimTimes TimesOf(const PolicySettings& policy) {
     times.queue_time_max = std::max(times.queue_time_max, one.retry.expiry);
   }
   return times;
+}
+
+ClusterIdentity WithSourceAddresses(ClusterIdentity identity, const RecordSnapshot& records) {
+  for (RelayNode& node : identity.nodes) {
+    const admin::MemberSettings settings = StoredSettingsOf(records, node.id);
+    if (!settings.source_addresses().empty()) node.addresses = SourceAddressesOf(settings);
+  }
+  return identity;
 }
 
 }  // namespace
@@ -44,8 +53,9 @@ DomainServices::DomainServices(const Parts& parts, std::unique_ptr<smtp::Resolve
              std::make_unique<smtp::UnboundZoneServers>(parts.executor, *for_zones_),
              [this] { return TimesOf(parts_.policy.Current()->settings()); }}),
       dns_(parts.executor, std::move(for_checks)),
-      checks_({parts.record_store, parts.policy, parts.clock, dns_, https_,
-               [this] { return identities_.Current(); }}) {
+      checks_({parts.record_store, parts.policy, parts.clock, dns_, https_, [this] {
+                 return WithSourceAddresses(identities_.Current(), *parts_.record_store.Current());
+               }}) {
   keys_.AddDuty(parts.duties);
   checks_.AddDuty(parts.duties);
   acme_.AddDuty(parts.duties);

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "node/admin/maintenance/member_file.h"
 #include "node/common/version.h"
 #include "node/config/config_reader.h"
 #include "node/config/memory_limit.h"
@@ -102,6 +103,25 @@ int RefuseConfiguration(const CLI::App& salvage) {
   return kBadConfiguration;
 }
 
+// Whatever fails, the supervisor must start the node again, which then has its old settings.
+int RunTrial(const std::string& text, const std::string& config_file) {
+  namespace node = holdfast::node;
+  const auto config =
+      node::ReadNodeConfig(text, {.to_run = true, .memory_limit_bytes = node::ReadMemoryLimit()});
+  std::fputs(config.ProblemText("(new services)").c_str(), stderr);
+  const bool stopped =
+      config.ok() && node::RunDaemon(config, text, config_file, node::kProgramLevels,
+                                     node::EmbeddedConsoleFiles()) == 0;
+  return stopped ? 0 : node::kRestartExitCode;
+}
+
+// Adds the cluster's settings to `text`, and returns its name for messages.
+std::string AddSavedSettings(const std::string& config_file, std::string& text) {
+  const std::string own = std::exchange(text, holdfast::node::WithSavedSettings(text));
+  return (config_file.empty() ? "(defaults)" : config_file) +
+         (text == own ? "" : " (with the cluster's services)");
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -134,13 +154,15 @@ int main(int argc, char** argv) {
 
   holdfast::node::FileText file;
   if (!config_file.empty()) file = holdfast::node::ReadConfigFile(config_file);
-  for (const auto& problem : file.problems) {
-    std::fprintf(stderr, "%s\n", problem.ToString(config_file).c_str());
-  }
+  std::fputs(holdfast::node::ProblemLines(file.problems, config_file).c_str(), stderr);
   if (!file.problems.empty()) return RefuseConfiguration(*salvage);
+  if (!check && app.get_subcommands().empty()) {
+    const auto trial = holdfast::node::TakeTrialSettings(file.text);
+    if (trial) return RunTrial(*trial, config_file);
+  }
+  const std::string name = AddSavedSettings(config_file, file.text);
   const auto config = holdfast::node::ReadNodeConfig(
       file.text, {.to_run = !check, .memory_limit_bytes = holdfast::node::ReadMemoryLimit()});
-  const std::string name = config_file.empty() ? "(defaults)" : config_file;
   std::fputs(config.ProblemText(name).c_str(), stderr);
   if (check) std::fputs(holdfast::node::ProblemLines(config.warnings, name).c_str(), stderr);
   if (!config.ok()) return RefuseConfiguration(*salvage);

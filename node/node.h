@@ -36,6 +36,8 @@ struct NodeProcess {
   std::span<const ConsoleFile> console_files;
   // As `restart`, but without a supervisor, if the process still has the rights of its start.
   std::function<void()> reexecute;
+  std::string config_text = {};            // The node file in effect, with the cluster's settings.
+  std::function<bool()> has_started = {};  // Whether Start() has succeeded. From any thread.
 };
 
 class Node {

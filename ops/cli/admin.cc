@@ -86,7 +86,16 @@ void AddAccountAdd(CLI::App* group, Session& session) {
       "Examples:\n"
       "  holdfast admin add anna --role helpdesk\n"
       "  holdfast admin add reports --role viewer --no-password");
-  session.OnChange(verb, [&session, request] {
+  const CLI::Option* const if_missing = verb->add_flag("--if-missing")->description(kIfMissingHelp);
+  session.OnChange(verb, [&session, request, if_missing] {
+    admin::AccountListResponse list;
+    if (*if_missing &&
+        (!session.Call(&AccountsStub::AccountList, {}, &list) ||
+         NoteIfExists(session,
+                      std::ranges::count(list.accounts(), absl::AsciiStrToLower(request->name()),
+                                         &admin::Account::name) > 0,
+                      "account " + request->name())))
+      return;
     session.Show(&AccountsStub::AccountAdd, *request, [&](const auto& response) {
       if (response.has_invitation()) {
         return PrintInvitation(session, request->name(), response.invitation());

@@ -11,15 +11,20 @@
 #include "base/text.h"
 #include "ops/cli/apply/apply_plan.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/member_changes.h"
+#include "ops/cli/members.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/output/where_text.h"
 #include "ops/cli/remote/remote_node.h"
 #include "ops/cli/remote/restart_lease.h"
+#include "ops/cli/renew_certificates.h"
 #include "ops/cli/session.h"
+#include "ops/cli/ssh_steps.h"
 #include "proto/accounts.grpc.pb.h"
 #include "proto/acme.grpc.pb.h"
 #include "proto/dkim.grpc.pb.h"
 #include "proto/maintenance.grpc.pb.h"
+#include "proto/members.grpc.pb.h"
 #include "proto/secrets.grpc.pb.h"
 #include "proto/users.grpc.pb.h"
 #include "proto/webhook.grpc.pb.h"
@@ -46,7 +51,7 @@ static_assert(std::tuple_size_v<decltype(kApplyMethods)> ==
               std::variant_size_v<ApplyStep::Request>);
 
 bool ReadMembership(Session& session, ClusterState* state) {
-  if (!session.Call(&admin::Admin::Stub::ClusterStatus, {}, &state->cluster)) return false;
+  if (!ReadMembers(session, &state->cluster, &state->members)) return false;
   if (state->cluster.feature_level() == 0) {
     session.Fail("the node is starting and does not know the cluster's state yet; try again");
     return false;
@@ -86,7 +91,11 @@ RestartLease::Send LockCallsOf(const Session& session) {
     Session own = session;
     own.RenewDefaultTimeout();
     admin::RestartLockResponse response;
-    const grpc::Status status = own.Ask(&admin::Maintenance::Stub::RestartLock, request, &response);
+    grpc::Status status = own.Ask(&admin::Maintenance::Stub::RestartLock, request, &response);
+    if (status.error_code() == grpc::StatusCode::UNAVAILABLE) {  // The run restarts that node too.
+      own.Disconnect();
+      status = own.Ask(&admin::Maintenance::Stub::RestartLock, request, &response);
+    }
     HOLDFAST_RETURN_IF_ERROR(Annotate(FromGrpc(status), "cannot take the restart lock"));
     return response;
   };
@@ -95,7 +104,9 @@ RestartLease::Send LockCallsOf(const Session& session) {
 struct ApplyArguments {
   std::string file;
   bool dry_run = false;
+  bool adopt = false;
   ApplyOptions options;
+  NodeRenewalRequest renewal;
 };
 
 // Methods that return false have printed why.
@@ -108,7 +119,8 @@ class ApplyRun {
     const bool done = ReadAndApply();
     if (session_.json()) session_.PrintJson(report_);
     if (!done) return;
-    const bool differs = report_.changed() || !report_.membership_commands().empty();
+    const bool differs =
+        report_.changed() || !report_.membership_commands().empty() || !report_.overrides().empty();
     if (arguments_.dry_run && differs) session_.ReportDifference();
     if (!session_.json()) PrintSummary();
   }
@@ -128,24 +140,81 @@ class ApplyRun {
     RestartLease lease(LockCallsOf(session_));
     if (!arguments_.dry_run && !session_.Check(lease.Acquire().status())) return false;
     admin::PolicyDiffResponse diff;
-    if (!ReadClusterObjects(session_, &state) || !ComparePolicy(file, &diff)) return false;
+    // The members are read again, because the previous holder of the lock may have changed them.
+    if (!ReadClusterObjects(session_, &state) ||
+        !ReadMembers(session_, &state.cluster, &state.members) || !ComparePolicy(file, &diff))
+      return false;
     ApplyPlan plan = PlanApply(file, state, diff, arguments_.options);
-    if (!IsValid(plan.problems)) return false;
+    const MemberPlan members =
+        PlanMemberSettings(file, state, arguments_.adopt, arguments_.options.force);
+    plan.problems.insert(plan.problems.end(), members.problems.begin(), members.problems.end());
+    if (!IsValid(plan.problems) || (!arguments_.dry_run && !PrepareMembers(members))) return false;
     for (const std::string& one : plan.omitted) report_.add_omitted(one);
     for (const std::string& one : plan.membership_commands) report_.add_membership_commands(one);
     for (ApplyStep& step : plan.steps) {
       if (!arguments_.dry_run && !(session_.Check(lease.Renew()) && Execute(step))) {
-        step.place.text = format("stopped at `{}`, after {}; run the command again to continue",
-                                 step.place.text, ChangeCount());
-        PrintProblem(step.place);
-        return false;
+        return StopAt(step.place);
       }
-      report_.set_changed(true);
-      *report_.add_changes() = step.change;
-      if (session_.json()) continue;
-      session_.out() << step.place.text << std::endl;
-      for (const auto& line : step.change.details()) session_.out() << "  " << Shown(line) << '\n';
+      Record(step.place.text, step.change);
     }
+    return ChangeMembers(members, lease);
+  }
+
+  bool StopAt(node::ConfigProblem place) {
+    place.text = format("stopped at `{}`, after {}; run the command again to continue", place.text,
+                        ChangeCount());
+    PrintProblem(place);
+    return false;
+  }
+
+  void Record(const std::string& title, const admin::ApplyChange& change) {
+    report_.set_changed(true);
+    *report_.add_changes() = change;
+    if (session_.json()) return;
+    session_.out() << Shown(title) << '\n';
+    for (const auto& line : change.details()) session_.out() << "  " << Shown(line) << '\n';
+    session_.out().flush();
+  }
+
+  bool PrepareMembers(const MemberPlan& plan) {
+    for (const MemberStep& step : plan.steps) {
+      if (step.certificate_hosts.empty() || !arguments_.renewal.authority.empty()) continue;
+      return IsValid({{step.place.line, step.place.column,
+                       "a new name or peer address must be added to the node's certificate over "
+                       "ssh; add --ca DIR"}});
+    }
+    const absl::Status checked = CheckMemberPlan(session_, plan);
+    return checked.ok() || IsValid({{0, 0, std::string(Message(checked))}});
+  }
+
+  bool ChangeMembers(const MemberPlan& plan, const RestartLease& lease) {
+    for (const std::string& one : plan.overrides) report_.add_overrides(one);
+    for (const std::string& one : plan.unreported) {
+      session_.err() << format(
+          "note: {} is skipped, because it has not reported its services yet\n", Shown(one));
+    }
+    const std::string& reason = arguments_.options.reason;
+    for (const MemberStep& step : plan.steps) {
+      if (!arguments_.dry_run &&
+          !(AddCertificateHosts(session_, arguments_.renewal, step.after.node_id(),
+                                step.certificate_hosts) &&
+            session_.Check(
+                Annotate(ChangeMember(session_, step, lease, reason), step.change.name())))) {
+        return StopAt(step.place);
+      }
+      Record(step.place.text, step.change);
+    }
+    if (!plan.services) return true;
+    admin::MemberSetRequest request;
+    request.set_services(*plan.services);
+    request.set_reason(reason);
+    admin::MemberSetResponse response;
+    if (!arguments_.dry_run && !session_.Call(&admin::Members::Stub::MemberSet, request, &response))
+      return false;
+    admin::ApplyChange change;
+    change.set_action("change");
+    change.set_kind("services");
+    Record("change services of new nodes", change);
     return true;
   }
 
@@ -230,8 +299,14 @@ class ApplyRun {
     if (report_.changed()) {
       session_.out() << ChangeCount() << (arguments_.dry_run ? " would be made\n" : " made\n");
       if (!arguments_.dry_run) session_.TellWhere();
-    } else if (report_.membership_commands().empty()) {
+    } else if (report_.membership_commands().empty() && report_.overrides().empty()) {
       session_.out() << "no difference\n";
+    }
+    if (!report_.overrides().empty()) {
+      session_.out()
+          << "not in effect, because node files override it; --adopt lets this file decide:\n";
+      for (const std::string& one : report_.overrides())
+        session_.out() << "  " << Shown(one) << '\n';
     }
     if (!report_.membership_commands().empty()) {
       session_.out() << format("the membership differs; to change it, run:\n  {}\n",
@@ -266,9 +341,21 @@ void AddClusterApply(CLI::App& app, Session& session) {
   verb->add_flag("--force", options.force,
                  "accept an empty or incomplete file, an empty policy, and the removal of signing "
                  "DKIM keys or of the last operator");
+  verb->add_flag("--adopt", arguments->adopt,
+                 "let the file's services replace those that are now in the node files");
+  CLI::Option* const authority =
+      verb->add_option("--ca", arguments->renewal.authority,
+                       "directory of the cluster CA, to add a member's new name or address to its "
+                       "certificate over ssh");
+  verb->add_option("--config", arguments->renewal.config, "node file on that machine")
+      ->capture_default_str()
+      ->needs(authority);
+  AddSshOptions(verb, &arguments->renewal.ssh, authority);
   verb->add_option("--reason", options.reason, "recorded in the audit log");
   verb->footer(
       "The file has the policy, secrets, users, DKIM domains, ACME, webhooks and administrators.\n"
+      "It also has the services and the members' names; changing those restarts one node at a "
+      "time.\n"
       "It is checked before the first change. Changes of membership are printed as commands.\n"
       "If the command is interrupted, run it again.\n"
       "Examples:\n"

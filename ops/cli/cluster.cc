@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/confirmation.h"
+#include "ops/cli/members.h"
 #include "ops/cli/output/fault_tolerance.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
@@ -224,16 +225,16 @@ void AddTransfer(CLI::App& cluster, Session& session) {
           "--group", [request](uint32_t group) { request->set_group(group); },
           "group number; 0 is the control group")
       ->required();
-  transfer
-      ->add_option_function<uint64_t>(
-          "--node,--to", [request](uint64_t node) { request->set_to_node_id(node); },
-          "id of the new leader")
-      ->required();
+  const auto node = std::make_shared<std::string>();
+  transfer->add_option("--node,--to", *node, "id or name of the new leader")->required();
   transfer->footer(
       "Leader balancing returns the group to its home node after about a minute.\n"
       "Examples:\n"
       "  holdfast cluster transfer --group 3 --node 2");
-  session.OnRun(transfer, [&session, request] {
+  session.OnRun(transfer, [&session, request, node] {
+    uint64_t id = 0;
+    if (!FindNodeId(session, *node, &id)) return;
+    request->set_to_node_id(id);
     session.Show(&admin::Admin::Stub::ClusterTransfer, *request, [&](const auto& response) {
       session.out() << format("node {} leads group {}\n", response.leader_node_id(),
                               request->group());
@@ -265,9 +266,9 @@ void AddJoin(CLI::App& cluster, Session& session) {
           [request](const std::string& text) { request->set_address(text); },
           "its cluster address as other nodes reach it, such as node4.example.com:7026")
       ->required();
-  join->add_option_function<uint64_t>(
-      "--replaces", [request](uint64_t node) { request->set_replaces_node_id(node); },
-      "id of a member, running or not, that it replaces in every group");
+  const auto replaced = std::make_shared<std::string>();
+  join->add_option("--replaces", *replaced,
+                   "id or name of a member, running or not, that it replaces in every group");
   join->add_option_function<std::string>(
       "--reason", [request](const std::string& text) { request->set_reason(text); },
       "recorded in the audit log");
@@ -284,7 +285,10 @@ void AddJoin(CLI::App& cluster, Session& session) {
       "  holdfast cluster join --node 4 --peer-address node4.example.com:7026 --replaces 2 "
       "--reason "
       "'disk lost'");
-  session.OnRun(join, [&session, request] {
+  session.OnRun(join, [&session, request, replaced] {
+    uint64_t id = 0;
+    if (!FindNodeId(session, *replaced, &id)) return;
+    request->set_replaces_node_id(id);
     admin::ClusterMembersResponse response;
     if (!session.Call(&admin::Admin::Stub::ClusterJoin, *request, &response)) return;
     if (session.json()) {
@@ -306,11 +310,8 @@ void AddRemove(CLI::App& cluster, Session& session) {
   CLI::App* const remove = cluster.add_subcommand(
       "remove", "Permanently remove a node, running or not, from every group");
   auto request = std::make_shared<admin::ClusterRemoveRequest>();
-  remove
-      ->add_option_function<uint64_t>(
-          "--node", [request](uint64_t node) { request->set_node_id(node); },
-          "id of the node to remove")
-      ->required();
+  const auto node = std::make_shared<std::string>();
+  remove->add_option("--node", *node, "id or name of the node to remove")->required();
   remove->add_option_function<std::string>(
       "--reason", [request](const std::string& text) { request->set_reason(text); },
       "recorded in the audit log");
@@ -324,7 +325,10 @@ void AddRemove(CLI::App& cluster, Session& session) {
       "with `cluster join` under a new id and with an empty data directory.\n"
       "Examples:\n"
       "  holdfast cluster remove --node 2 --reason 'retired'");
-  session.OnRun(remove, [&session, request, remove] {
+  session.OnRun(remove, [&session, request, remove, node] {
+    uint64_t id = 0;
+    if (!FindNodeId(session, *node, &id)) return;
+    request->set_node_id(id);
     const std::string action = format("Remove node {}", request->node_id());
     if (!ConfirmUnlessDeliberate(session, *remove, action)) return;
     admin::ClusterMembersResponse response;

@@ -76,6 +76,11 @@ void PrintProblems(const google::protobuf::RepeatedPtrField<admin::PolicyProblem
 // Drops a byte order mark and trailing blank lines, but not blanks at the end of the value's line.
 std::string TrimSecret(std::string value);
 
+// For the option --if-missing.
+inline constexpr const char* kIfMissingHelp = "succeed without a change if it exists already";
+// Returns `exists`, and if so notes that nothing was changed.
+bool NoteIfExists(Session& session, bool exists, const std::string& what);
+
 // 130 random bits, in letters and digits that cannot be confused.
 std::string NewPassword();
 
@@ -88,6 +93,8 @@ void AddWebhook(CLI::App& app, Session& session);
 void AddDebug(CLI::App& app, Session& session);
 void AddDomain(CLI::App& app, Session& session);
 void AddDoctor(CLI::App& app, Session& session);
+// Prints what `holdfast doctor --problems` finds, at the end of a command whose exit code stays.
+void PrintDoctorProblems(Session& session);
 // How both print a verdict: "FAIL" for "fail".
 std::string_view VerdictMark(std::string_view verdict);
 void AddHosted(CLI::App& app, Session& session);

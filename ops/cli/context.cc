@@ -171,12 +171,17 @@ void AddContextAdd(CLI::App& context, Session& session) {
                   "admin addresses, HOST[:PORT]; default: the bundle's")
       ->delimiter(',');
   add->add_flag("--force", request->force, "replace an existing context");
+  const CLI::Option* const if_missing =
+      add->add_flag("--if-missing")->description(kIfMissingHelp)->excludes("--force");
   add->footer(
       "Examples:\n  holdfast context add prod --ssh --host mx1.example.com --ca ca\n"
       "  holdfast context add prod --bundle ops1.bundle --admin-address mx1.example.com");
-  session.OnRun(add, [&session, request] {
+  session.OnRun(add, [&session, request, if_missing] {
     if (!request->over_ssh && request->path.empty())
       throw CLI::ValidationError("--bundle is required without --ssh");
+    if (*if_missing && NoteIfExists(session, std::ranges::count(ContextNames(), request->name) > 0,
+                                    "context " + request->name))
+      return;
     std::string bytes;
     if (!request->over_ssh && !session.ReadBytes(request->path, &bytes)) return;
     if (session.Check(request->over_ssh ? CreateContextOverSsh(session, *request)

@@ -64,6 +64,15 @@ void RunDoctor(const admin::DiagnoseRequest& request, bool problems, Session& se
 
 }  // namespace
 
+void PrintDoctorProblems(Session& session) {
+  std::ostream& out = session.json() ? session.err() : session.out();
+  Session own({session.in(), out, session.err()});
+  own.options() = session.options();
+  own.options().output = "table";
+  out << "running `holdfast doctor --problems`" << std::endl;
+  RunDoctor({}, /*problems=*/true, own);
+}
+
 void AddDoctor(CLI::App& app, Session& session) {
   CLI::App* const verb =
       app.add_subcommand("doctor", "Check ports, certificates, DNS and backups on all nodes");

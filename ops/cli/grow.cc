@@ -10,9 +10,14 @@
 
 #include "base/shell_word.h"
 #include "base/text.h"
+#include "node/common/member_settings.h"
 #include "node/common/new_file.h"
+#include "ops/cli/apply/cluster_state.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/join_checks.h"
 #include "ops/cli/member_files.h"
+#include "ops/cli/members.h"
+#include "ops/cli/new_nodes.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/contexts.h"
 #include "ops/cli/remote/remote_node.h"
@@ -25,6 +30,7 @@
 #include "ops/cli/setup/setup_plan.h"
 #include "ops/cli/ssh_steps.h"
 #include "proto/maintenance.grpc.pb.h"
+#include "proto/members.grpc.pb.h"
 
 namespace holdfast::cli {
 namespace {
@@ -41,11 +47,9 @@ constexpr double kGrowSeconds = 600;
 // its bundle. This is enough to commit the announcement.
 constexpr double kAnnounceSeconds = 8;
 
-struct GrowRequest {
-  uint64_t replaces = 0;  // For `cluster replace`: the member that the one new node replaces.
-  std::vector<std::string> nodes;
-  std::vector<uint64_t> store_only;  // For `cluster grow`: the ids of store-only nodes.
-  bool replacement_store_only = false;
+struct GrowRequest : NewNodeArguments {
+  std::string replaced;  // The id or name that gives `replaces`.
+  std::string peer_address;
   std::string authority;
   std::string config = kServiceConfig;
   std::string host;
@@ -74,13 +78,14 @@ class Growth {
   void Run() {
     const LocalService local{request_.config, request_.service, request_.authority,
                              request_.admin_port};
-    if (!Plan() || (!session_.is_remote() && !ReadLocalFiles()) ||
+    if (!Plan() || ReportIfDone() || (!session_.is_remote() && !ReadLocalFiles()) ||
         (!alone_ && !HasExistingAuthority(session_, request_.authority)) ||
         !OpenAuthority(session_, request_.authority, cluster_.cluster_id(), &files_.authority) ||
         !(session_.is_remote() ? FetchFiles() : FindSecretsKey()) ||
         !session_.Check(request_.over_ssh ? CheckMachines() : MakeDirectory(request_.out)) ||
         (alone_ && !EnableClustering(session_, self_, local, files_)) ||
-        (!request_.over_ssh && !WriteBundles()) || !Announce()) {
+        !(request_.over_ssh ? InstallAndCheckPorts() : WriteBundles()) || !StoreSettings() ||
+        !Announce()) {
       return;
     }
     NoteDifferences();
@@ -88,13 +93,13 @@ class Growth {
       return session_.Fail("not finished; run this command again to resume");
     }
     Report();
+    if (request_.over_ssh) PrintDoctorProblems(session_);
   }
 
  private:
   // Determines the current members and the new nodes, and validates the request.
   bool Plan() {
-    if (!session_.Call(&Stub::ClusterStatus, admin::ClusterStatusRequest(), &cluster_))
-      return false;
+    if (!ReadMembers(session_, &cluster_, &settings_)) return false;
     if (cluster_.feature_level() == 0) {
       session_.Fail("this node is still starting: see `holdfast status`, then try again");
       return false;
@@ -105,7 +110,9 @@ class Growth {
                  kFeatureLevel));
       return false;
     }
-    if (!session_.Check(ReadNewNodes())) return false;
+    const absl::StatusOr<std::vector<NewNode>> fresh = ReadNewNodes(request_, cluster_, settings_);
+    if (!session_.Check(fresh.status())) return false;
+    fresh_ = *fresh;
     std::vector<uint64_t> others;
     for (const admin::ClusterNode& node : cluster_.nodes()) {
       if (node.node_id() == cluster_.node_id()) SetSelf(node);
@@ -119,6 +126,7 @@ class Growth {
         members_.push_back(*std::move(member));
       }
     }
+    if (!session_.Check(SetOwnPeerAddress())) return false;
     members_.insert(members_.begin(), self_);
     if (alone_ && session_.is_remote() && request_.replaces == 0) {
       session_.Fail("this node has no cluster port yet: run this command on the node");
@@ -135,42 +143,52 @@ class Growth {
     return session_.Check(possible) && AddressesAreFree();
   }
 
-  absl::Status ReadNewNodes() {
-    // The cluster forgets whom a node replaced once that one has left.
-    const bool has_left =
-        request_.replaces < cluster_.next_node_id() &&
-        std::ranges::count(cluster_.nodes(), request_.replaces, &admin::ClusterNode::node_id) == 0;
-    for (const std::string& text : request_.nodes) {
-      const bool lacks_id = request_.replaces != 0 && text.find('=') == std::string::npos &&
-                            cluster_.next_node_id() != 0;
-      HOLDFAST_ASSIGN_OR_RETURN(
-          NewNode fresh,
-          ReadNewNode(lacks_id ? format("{}={}", cluster_.next_node_id(), text) : text));
-      for (const admin::ClusterNode& node : cluster_.nodes()) {
-        if (node.node_id() == request_.replaces) fresh.store_only = node.store_only();
-        const bool is_successor =
-            node.replaces_node_id() == request_.replaces ||
-            (has_left && node.node_id() > request_.replaces && AddressOf(node) == fresh.address());
-        if (!is_successor || !lacks_id) continue;
-        fresh.node_id = node.node_id();  // An earlier run announced it.
-        if (AddressOf(node) == fresh.address()) continue;
-        return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                          "node {0} at {1} was already added to replace node {2}; to correct that, "
-                          "use --node {0}",
-                          node.node_id(), AddressOf(node), request_.replaces);
-      }
-      fresh.store_only |= request_.replacement_store_only;
-      fresh_.push_back(std::move(fresh));
-    }
-    for (const uint64_t id : request_.store_only) {
-      const auto named = std::ranges::find(fresh_, id, &NewNode::node_id);
-      if (named == fresh_.end()) {
-        return absl::InvalidArgumentError(
-            format("--store-only-node {} is not one of the new nodes", id));
-      }
-      named->store_only = true;
-    }
+  absl::Status SetOwnPeerAddress() {
+    std::string address = request_.peer_address;
+    if (address.empty() && request_.host.empty())
+      address = node::SettingsOfMember(settings_, self_.node_id).peer_address();
+    if (address.empty()) return absl::OkStatus();
+    if (cluster_.feature_level() < node::kMemberSettingsLevel)
+      return absl::FailedPreconditionError(
+          "--peer-address needs feature level 5: run `holdfast cluster raise-level`");
+    HOLDFAST_ASSIGN_OR_RETURN(
+        self_, ReadNewNode(format("{}={},peer={}", self_.node_id, self_.address(), address)));
     return absl::OkStatus();
+  }
+
+  // A repeated command needs no CA, which may have moved. A repeated replacement by name finds
+  // the new node under that name.
+  bool ReportIfDone() {
+    if (request_.replaces != 0) {
+      NewNode named = fresh_.front();
+      named.node_id = request_.replaces;
+      if (request_.replaced == std::to_string(named.node_id) ||
+          AddressOf(MemberOf(named)) != named.address() || !HasJoined(named) ||
+          MemberOf(named).state() == admin::SILENT)
+        return false;
+      // The loss of its machine may not have been noticed yet.
+      if (request_.over_ssh &&
+          SshHost{request_.ssh, named.host}.Read(request_.config).value_or("").empty())
+        return false;
+      fresh_ = {named};
+    } else if (FileExists(format("{}/{}", request_.authority, kAuthorityKeyFile)) ||
+               !std::ranges::all_of(fresh_,
+                                    [this](const NewNode& one) { return HasJoined(one); })) {
+      return false;
+    }
+    if (session_.json()) Report();
+    for (const NewNode& one : fresh_) {
+      (session_.json() ? session_.err() : session_.out()) << format(
+          "Node {} ({}) has already joined; nothing was changed.\n", one.node_id, one.host);
+    }
+    return true;
+  }
+
+  // Empty if it is not announced.
+  const admin::ClusterNode& MemberOf(const NewNode& one) const {
+    const auto found =
+        std::ranges::find(cluster_.nodes(), one.node_id, &admin::ClusterNode::node_id);
+    return found == cluster_.nodes().end() ? admin::ClusterNode::default_instance() : *found;
   }
 
   // Then the new node may get that build too.
@@ -255,11 +273,10 @@ class Growth {
                       request_.replaces);
   }
 
-  bool IsAnnounced(const NewNode& fresh) const {
-    return std::any_of(
-        cluster_.nodes().begin(), cluster_.nodes().end(),
-        [&fresh](const admin::ClusterNode& node) { return node.node_id() == fresh.node_id; });
-  }
+  bool IsAnnounced(const NewNode& fresh) const { return MemberOf(fresh).node_id() != 0; }
+
+  // An older build has neither the reports nor the checks.
+  bool CanCheck() const { return !settings_.reports().empty(); }
 
   // Checked before anything is changed.
   bool CanBeWritten() {
@@ -269,10 +286,8 @@ class Growth {
     });
   }
 
-  // The node that answers reports the address on which it listens.
   std::string AddressOf(const admin::ClusterNode& node) const {
-    if (node.node_id() != cluster_.node_id() || node.address().empty()) return node.address();
-    return node.hostname() + node.address().substr(node.address().rfind(':'));
+    return PeerAddressOf(node, cluster_, settings_);
   }
 
   // True for a member that an earlier run of the same command announced.
@@ -349,11 +364,53 @@ class Growth {
     }
     for (const NewNode& one : fresh_) {
       if (HasJoined(one)) continue;
-      HOLDFAST_RETURN_IF_ERROR(CheckNewMachine({request_.ssh, one.host}, one.node_id,
-                                               files_.directory, !package_.empty()));
+      HOLDFAST_RETURN_IF_ERROR(CheckNewMachine(
+          {request_.ssh, one.host}, one.node_id, files_.directory, !package_.empty(),
+          CanCheck() && IsAnnounced(one) && !MemberOf(one).awaited()));
     }
     session_.AllowSeconds(timeout_seconds_);  // ssh may have waited at a prompt.
     return absl::OkStatus();
+  }
+
+  // Reports the problems of all machines in one run.
+  bool InstallAndCheckPorts() {
+    std::vector<NewNode> running = members_;
+    std::erase_if(running,
+                  [this](const NewNode& one) { return MemberOf(one).state() == admin::SILENT; });
+    bool usable = true;
+    for (const NewNode& one : fresh_) {
+      if (HasJoined(one)) continue;
+      const SshHost host{request_.ssh, one.host};
+      if (!InstallOnMachine(session_, host, one.node_id, package_)) return false;
+      if (IsAnnounced(one) || !CanCheck()) continue;
+      usable &=
+          CheckPortsOf(session_, host, one,
+                       NodeFileLike(files_.node_file, one, running, files_.directory).value_or(""));
+    }
+    session_.AllowSeconds(timeout_seconds_);
+    if (!usable) session_.Fail("no node was added; correct that, and run this command again");
+    return usable;
+  }
+
+  bool StoreSettings() {
+    admin::MemberSetRequest request;
+    request.set_reason(request_.reason);
+    for (const NewNode& one : fresh_) {
+      if (IsAnnounced(one)) continue;
+      AddJoinSettings(settings_, one,
+                      NodeFileLike(files_.node_file, one, members_, files_.directory).value_or(""),
+                      &request);
+    }
+    admin::MemberSettings own = node::SettingsOfMember(settings_, self_.node_id);
+    if (!request_.peer_address.empty() && own.peer_address() != self_.address()) {
+      own.set_node_id(self_.node_id);
+      own.set_revision(own.revision() + 1);
+      own.set_peer_address(self_.address());
+      *request.add_settings() = own;
+    }
+    admin::MemberSetResponse response;
+    return request.settings().empty() ||
+           session_.Call(&admin::Members::Stub::MemberSet, request, &response);
   }
 
   bool SetUpMachines() {
@@ -361,7 +418,7 @@ class Growth {
       if (HasJoined(one)) continue;
       const absl::StatusOr<admin::Bundle> bundle = MakeBundle(files_, one, members_);
       if (!session_.Check(bundle.status()) ||
-          !SetUpMachine(session_, {request_.ssh, one.host}, package_, *bundle))
+          !SetUpMachine(session_, {request_.ssh, one.host}, *bundle))
         return false;
     }
     session_.AllowSeconds(timeout_seconds_);
@@ -370,6 +427,8 @@ class Growth {
 
   // The cluster admits only nodes that were announced.
   bool Announce() {
+    if (CanCheck()) WarnOfSpf(session_, fresh_);
+    session_.AllowSeconds(timeout_seconds_);
     for (const NewNode& one : fresh_) {
       if (IsAnnounced(one)) continue;
       admin::ClusterJoinRequest join;
@@ -484,6 +543,7 @@ class Growth {
   const double timeout_seconds_ = session_.options().timeout_seconds;
   std::string package_;
   admin::ClusterStatusResponse cluster_;
+  admin::MemberListResponse settings_;
   std::vector<NewNode> fresh_;
   std::vector<NewNode> members_;  // This node first.
   NewNode self_;
@@ -516,7 +576,7 @@ void AddBundleCommand(CLI::App* command, Session& session,
   CLI::App* const app = command->get_parent()->get_parent();
   session.OnRun(command, [&session, request, app, command] {
     // `grow` may have to change this node's files and restart it.
-    const bool is_local = request->replaces == 0 && !request->over_ssh;
+    const bool is_local = request->replaced.empty() && !request->over_ssh;
     if (is_local || command->count("--config") > 0) session.PreferLocalNode();
     if (is_local && session.is_remote()) {
       throw CLI::ValidationError(
@@ -525,7 +585,7 @@ void AddBundleCommand(CLI::App* command, Session& session,
     }
     if (app->count("--timeout") == 0) session.AllowSeconds(kGrowSeconds);
     if (request->authority.empty()) request->authority = request->default_authority();
-    Growth(session, *request).Run();
+    if (FindNodeId(session, request->replaced, &request->replaces)) Growth(session, *request).Run();
   });
 }
 
@@ -536,7 +596,7 @@ void AddGrow(CLI::App& cluster, Session& session) {
       cluster.add_subcommand("grow", "Grow from one node to three, or from three to five");
   const auto request = std::make_shared<GrowRequest>();
   grow->add_option("--new-node,--node", request->nodes,
-                   "a new node: an unused id and its host name, such as 2=mail2.example.com")
+                   "a new node's host name, optionally after an unused id: 2=mail2.example.com")
       ->required();
   grow->add_option("--admin-port", request->admin_port,
                    "admin port that a single node opens, as do the new nodes; 0: none")
@@ -544,15 +604,21 @@ void AddGrow(CLI::App& cluster, Session& session) {
   grow->add_option("--service", request->service, "name of the systemd service")
       ->capture_default_str();
   grow->add_option("--store-only-node,--store-only", request->store_only,
-                   "id of a new node that only votes and stores mail");
+                   "id or name of a new node that only votes and stores mail");
   AddBundleCommand(grow, session, request);
+  grow->add_option("--peer-address", request->peer_address,
+                   "where the other nodes reach this one, such as its private IP address")
+      ->excludes("--host");
   grow->footer(
       "Without --ssh, it writes a bundle for each new node. A single node is restarted once.\n"
+      "After a node's name, `,peer=HOST` gives its address for other nodes, `,source=IP` a public "
+      "source\n"
+      "address, and `,listen=`, `,acme=`, `,api=` or `,console=` its own IP:PORT for a service.\n"
       "New nodes stay learners until they make an odd number of voters.\n"
       "If the command is interrupted, run it again to resume. Afterwards, move the CA off the "
       "node.\n"
       "Examples:\n"
-      "  holdfast cluster grow --new-node 2=mail2.example.com --new-node 3=mail3.example.com --ssh "
+      "  holdfast cluster grow --new-node mail2.example.com --new-node mail3.example.com --ssh "
       "--package holdfast.deb");
 }
 
@@ -561,9 +627,11 @@ void AddReplace(CLI::App& cluster, Session& session) {
       "replace", "Replace a member with a new node; run it remotely or on another member");
   const auto request = std::make_shared<GrowRequest>();
   request->reason = "a node is replaced";
-  replace->add_option("--node", request->replaces, "id of the member to replace, running or not")
+  replace
+      ->add_option("--node", request->replaced,
+                   "id or name of the member to replace, running or not")
       ->required()
-      ->check(CLI::Range(uint64_t{1}, uint64_t{UINT32_MAX}));
+      ->check(CheckNodeWord);
   replace
       ->add_option("--new-node,--with", request->nodes,
                    "the new node's host name, optionally after an unused id: 4=mail4.example.com")
@@ -576,6 +644,8 @@ void AddReplace(CLI::App& cluster, Session& session) {
   replace->footer(
       "Without --ssh, it writes a bundle with the new node's files.\n"
       "The new node may have the host name of the old one, if that is gone.\n"
+      "It gets the old one's ports, and with its name also its addresses; see `cluster grow` for "
+      "others.\n"
       "If the command is interrupted, run it again to resume.\n"
       "Examples:\n"
       "  holdfast --context prod cluster replace --node 2 --new-node mail4.example.com --ca ca "

@@ -207,7 +207,9 @@ bool HasExistingAuthority(Session& session, const std::string& directory) {
 
 absl::StatusOr<KeyedCertificate> CertificateOf(const NewNode& node,
                                                const KeyedCertificate& authority) {
-  return NewNodeCertificate(authority, {node.node_id, {node.host}}, NodeValidity(node.node_id));
+  NodeNames names{node.node_id, {node.host}};
+  if (!node.peer.empty() && node.peer != node.host) names.hosts.push_back(node.peer);
+  return NewNodeCertificate(authority, names, NodeValidity(node.node_id));
 }
 
 std::map<std::string, std::string> ReadTlsFilesOf(const std::string& node_file) {

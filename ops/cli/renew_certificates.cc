@@ -1,6 +1,8 @@
 // `holdfast cluster renew-certificates`: signs each node's certificate again. The key stays, so
 // only one file changes, and an interruption cannot leave a mismatched pair. It uses ssh,
 // because a node may not write its own configuration, and because that works after the expiry too.
+#include "ops/cli/renew_certificates.h"
+
 #include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
@@ -10,6 +12,7 @@
 #include "base/text.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/member_files.h"
+#include "ops/cli/members.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/remote_node.h"
 #include "ops/cli/setup/authority_files.h"
@@ -19,26 +22,29 @@
 namespace holdfast::cli {
 namespace {
 
-struct NodeRenewalRequest {
-  std::string authority;
-  std::vector<std::string> hosts;
-  std::string config = kServiceConfig;
-  SshOptions ssh;
-};
-
 class NodeRenewal {
  public:
   NodeRenewal(Session& session, const NodeRenewalRequest& request)
       : session_(session), request_(request) {}
 
+  bool ReadAuthority() {
+    return HasExistingAuthority(session_, request_.authority) &&
+           session_.ReadFile(format("{}/{}", request_.authority, kAuthorityFile),
+                             &authority_.certificate_pem) &&
+           session_.ReadFile(format("{}/{}", request_.authority, kAuthorityKeyFile),
+                             &authority_.key_pem);
+  }
+
+  absl::Status AddHosts(uint64_t node_id, const std::vector<std::string>& hosts) {
+    const SshHost host{request_.ssh, hosts.front()};
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string text, host.Read(request_.config));
+    if (NodeIdOf(text) == node_id) return Renew(host, hosts);
+    return absl::FailedPreconditionError(
+        format("{} is not the machine of node {}", host.name, node_id));
+  }
+
   void Run() {
-    if (!HasExistingAuthority(session_, request_.authority) ||
-        !session_.ReadFile(format("{}/{}", request_.authority, kAuthorityFile),
-                           &authority_.certificate_pem) ||
-        !session_.ReadFile(format("{}/{}", request_.authority, kAuthorityKeyFile),
-                           &authority_.key_pem)) {
-      return;
-    }
+    if (!ReadAuthority()) return;
     std::vector<std::string> failed;
     for (const SshHost& host : Hosts()) {
       if (!session_.Check(Renew(host))) failed.push_back(host.name);
@@ -56,12 +62,13 @@ class NodeRenewal {
     for (const std::string& name : request_.hosts) hosts.push_back({request_.ssh, name});
     if (!hosts.empty()) return hosts;
     admin::ClusterStatusResponse cluster;
-    if (!session_.Call(&admin::Admin::Stub::ClusterStatus, {}, &cluster)) {
+    admin::MemberListResponse members;
+    if (!ReadMembers(session_, &cluster, &members)) {
       session_.err() << "note: if the certificates have expired, name all nodes with --host\n";
     }
     for (const admin::ClusterNode& node : cluster.nodes()) {
       if (node.node_id() != cluster.node_id()) {
-        if (!node.awaited()) hosts.push_back({request_.ssh, HostOfAddress(node.address())});
+        if (!node.awaited()) hosts.push_back({request_.ssh, AdminHostOf(node, members)});
       } else if (session_.is_remote()) {
         hosts.push_back({request_.ssh, HostOfAddress(session_.connected_address())});
       } else {
@@ -71,7 +78,7 @@ class NodeRenewal {
     return hosts;
   }
 
-  absl::Status Renew(const SshHost& host) {
+  absl::Status Renew(const SshHost& host, const std::vector<std::string>& added = {}) {
     HOLDFAST_ASSIGN_OR_RETURN(const std::string text, host.Read(request_.config));
     const absl::StatusOr<config::NodeConfig> node = ParseMemberFile(text);
     HOLDFAST_RETURN_IF_ERROR(Annotate(node.status(), host.name));
@@ -90,7 +97,8 @@ class NodeRenewal {
                                            " also contains the key; give that its own file");
     }
     const Validity validity = NodeValidity(NodeIdOf(text));
-    const absl::StatusOr<std::string> after = RenewedCertificate(authority_, before, validity);
+    const absl::StatusOr<std::string> after =
+        RenewedCertificate(authority_, before, validity, added);
     HOLDFAST_RETURN_IF_ERROR(Annotate(after.status(), "cannot renew " + place));
     HOLDFAST_ASSIGN_OR_RETURN(const admin::CertificateList list,
                               ReadCertificates(*after, SystemClock().Now()));
@@ -136,6 +144,13 @@ class NodeRenewal {
 };
 
 }  // namespace
+
+bool AddCertificateHosts(Session& session, const NodeRenewalRequest& request, uint64_t node_id,
+                         const std::vector<std::string>& hosts) {
+  NodeRenewal renewal(session, request);
+  return hosts.empty() ||
+         (renewal.ReadAuthority() && session.Check(renewal.AddHosts(node_id, hosts)));
+}
 
 void AddRenewCertificates(CLI::App& cluster, Session& session) {
   CLI::App* const renew = cluster.add_subcommand(

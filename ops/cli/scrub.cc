@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/members.h"
 #include "ops/cli/output/table_print.h"
 #include "proto/maintenance.grpc.pb.h"
 
@@ -18,7 +19,7 @@ constexpr std::chrono::milliseconds kScrubPollMin(50);
 constexpr std::chrono::milliseconds kScrubPollMax(2000);
 
 struct ScrubArguments {
-  uint64_t node_id = 0;
+  std::string node;
   bool watch = false;
   bool no_wait = false;
 };
@@ -112,7 +113,9 @@ bool FollowScrubs(Session& session, const admin::ScrubRequest& request, bool has
 
 void RunScrub(Session& session, const ScrubArguments& arguments, bool has_timeout) {
   admin::ScrubRequest request;
-  request.set_node_id(arguments.node_id);
+  uint64_t id = 0;
+  if (!FindNodeId(session, arguments.node, &id)) return;
+  request.set_node_id(id);
   admin::ScrubResponse response;
   const auto method = arguments.watch ? &admin::Maintenance::Stub::ScrubStatus
                                       : &admin::Maintenance::Stub::ScrubStart;
@@ -132,8 +135,8 @@ void AddScrub(CLI::App& cluster, Session& session) {
   CLI::App* const scrub =
       cluster.add_subcommand("scrub", "Verify all stored mail now, and repair it from other nodes");
   const auto arguments = std::make_shared<ScrubArguments>();
-  scrub->add_option("--node", arguments->node_id, "only this node; default: all")
-      ->check(CLI::PositiveNumber);
+  scrub->add_option("--node", arguments->node, "only the node with this id or name; default: all")
+      ->check(CheckNodeWord);
   scrub->add_flag("--watch", arguments->watch,
                   "start nothing; follow the running scrub, or show the last result");
   scrub->add_flag("--no-wait", arguments->no_wait, "do not wait for the end of the scrub");

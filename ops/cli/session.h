@@ -214,6 +214,8 @@ class Session {
 
   // On which nodes a change holds already; for people.
   void TellWhere();
+  // For a command that turns out to change nothing.
+  void OmitWhere() { told_where_ = true; }
 
   // Of a list, which is shown all the same: one note for all groups with the same reason.
   void NoteLate(const google::protobuf::RepeatedPtrField<admin::LateGroup>& late);

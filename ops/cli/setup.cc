@@ -18,9 +18,11 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "node/common/member_settings.h"
 #include "node/common/new_file.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/formats/config_settings.h"
+#include "ops/cli/join_checks.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup/bundle.h"
@@ -30,6 +32,7 @@
 #include "ops/cli/setup_restore.h"
 #include "ops/cli/setup_services.h"
 #include "ops/cli/setup_steps.h"
+#include "proto/members.grpc.pb.h"
 
 namespace holdfast::cli {
 namespace {
@@ -40,6 +43,9 @@ constexpr double kSetupSeconds = 300;
 constexpr const char* kUser = "holdfast";
 constexpr mode_t kDirectoryMode = 0750;
 constexpr std::string_view kNodeFile = "node.textproto";
+constexpr std::string_view kApplyAdvice =
+    "Run `holdfast export > FILE`, change `policy` or `services` there, and run `holdfast apply "
+    "FILE --adopt`";
 
 struct SetupRequest {
   SetupAnswers answers;
@@ -48,6 +54,8 @@ struct SetupRequest {
   std::string backup;
   std::string secrets_key;
   bool yes = false;
+  bool dry_run = false;
+  int wait_seconds = 0;
   bool try_way_out = false;
   bool test_mail = false;
 
@@ -287,6 +295,7 @@ class Setup {
     if (FileExists(node_.path) && Remark(answers) == Remark(SetupAnswers())) return KeepFiles();
     if (!session_.Check(CheckMayWrite(answers.directory)) || !ReadExisting(policy_)) return false;
     Recall(node_.existing, answers);
+    if (!HasOwnAnswers()) return false;
     if (getpwnam(kUser) != nullptr && geteuid() == 0) answers.user = kUser;
     answers.recipient_delimiter =
         node_.existing.empty() ||
@@ -300,7 +309,7 @@ class Setup {
     node_.Plan(NodeFileText(answers), NodeFileText(baseline), NodeSettingsOf);
     const bool policy_fits = CanHoldOptions(policy_);
     if (!CanHoldOptions(node_) || !policy_fits) return false;
-    if (!services_.ExtendNodeFile(node_.existing, node_.text)) return false;
+    if (!services_.ExtendNodeFile(node_.existing, node_.text) || !OwnsServices()) return false;
     const std::string key = answers.directory + "/secrets.key";
     if (!FileExists(key) && node_.existing.find(key) != std::string::npos) {
       session_.Fail(
@@ -316,6 +325,31 @@ class Setup {
            Write(node_);
   }
 
+  // A node from a bundle does not know the options of the first node.
+  bool HasOwnAnswers() {
+    const bool has_joined =
+        ParseMemberFile(node_.existing).value_or(config::NodeConfig()).cluster().join();
+    if (!has_joined || MayAsk() || !request_.answers.postmaster.empty()) return true;
+    session_.Fail(
+        format("nothing was changed, because this node has its settings from the cluster. {}",
+               kApplyAdvice));
+    return false;
+  }
+
+  // An edit would make the outdated services of the node file override those of the cluster.
+  bool OwnsServices() {
+    admin::MemberListResponse members;
+    if (node_.existing.empty() ||
+        node::ServiceFieldsOf(node_.text) == node::ServiceFieldsOf(node_.existing) ||
+        !session_.Ask(&admin::Members::Stub::MemberList, {}, &members).ok() ||
+        !node::SettingsOfMember(members, NodeIdOf(node_.existing)).has_services())
+      return true;
+    session_.Fail(
+        format("nothing was changed, because this node has its services from the cluster. {}",
+               kApplyAdvice));
+    return false;
+  }
+
   // After `cluster grow`, versions up to 0.3.0 put new options only into the policy file.
   bool RecordsLatestOptions() const {
     std::error_code ignored;
@@ -328,7 +362,7 @@ class Setup {
   bool KeepFiles() {
     node_.text = node_.existing;
     if (!services_.ExtendNodeFile(node_.existing, node_.text)) return false;
-    if (node_.text != node_.existing) return Write(node_);
+    if (node_.text != node_.existing) return OwnsServices() && Write(node_);
     steps_.Say("Settings", format("{} already exists and is kept", node_.path));
     return true;
   }
@@ -513,6 +547,15 @@ void AddOptions(CLI::App* setup, SetupRequest& request) {
   setup->add_option(
       "--bundle", request.bundle,
       "set up a further node from a bundle of `holdfast cluster grow` or `cluster replace`");
+  setup
+      ->add_flag("--dry-run", request.dry_run,
+                 "only check that the bundle's ports are free, and that its peers can be reached")
+      ->needs("--bundle");
+  setup
+      ->add_option("--wait", request.wait_seconds,
+                   "also wait this long for a connection to its peer port")
+      ->check(CLI::Range(0, 3600))
+      ->needs("--dry-run");
   CLI::Option* const restore =
       setup->add_option("--restore", request.backup, "restore this backup into the new node")
           ->check(CLI::ExistingFile.description(""))
@@ -546,6 +589,7 @@ void AddSetup(CLI::App& app, Session& session) {
       throw CLI::ValidationError("--bundle",
                                  "a bundle has its own services; add others in a second run");
     }
+    if (request->dry_run) return CheckBundleHere(session, request->bundle, request->wait_seconds);
     // The node may have another working directory.
     std::string& directory = request->answers.directory;
     directory = std::filesystem::absolute(directory).lexically_normal().string();

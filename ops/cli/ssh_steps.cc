@@ -55,7 +55,7 @@ void AddSshOptions(CLI::App* command, SshOptions* options, CLI::Option* needed) 
 }
 
 absl::Status CheckNewMachine(const SshHost& host, uint64_t node_id, const std::string& directory,
-                             bool gets_package) {
+                             bool gets_package, bool has_begun) {
   HOLDFAST_ASSIGN_OR_RETURN(const std::string program,
                             host.Run("run commands", "command -v holdfast || true"));
   if (program.empty() && !gets_package) {
@@ -63,6 +63,12 @@ absl::Status CheckNewMachine(const SshHost& host, uint64_t node_id, const std::s
         format("holdfast is not installed on {}; add --package FILE", host.name));
   }
   HOLDFAST_ASSIGN_OR_RETURN(const std::string node_file, host.Read(directory + "/node.textproto"));
+  if (node_file.empty() && has_begun) {
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "{0} has joined as node {1}, and has lost its files since; use `holdfast "
+                      "cluster replace --node {1} --new-node {0}`",
+                      host.name, node_id);
+  }
   if (node_file.empty() || NodeIdOf(node_file) == node_id) return absl::OkStatus();
   return MakeStatus(
       absl::StatusCode::kAlreadyExists,
@@ -71,13 +77,14 @@ absl::Status CheckNewMachine(const SshHost& host, uint64_t node_id, const std::s
       host.name, node_id, directory);
 }
 
-bool SetUpMachine(Session& session, const SshHost& host, const std::string& package,
-                  const admin::Bundle& bundle) {
-  if (!package.empty()) {
-    SayProgress(session,
-                format("node {}: installing the package on {}", bundle.node_id(), host.name));
-    if (!session.Check(host.Install(package))) return false;
-  }
+bool InstallOnMachine(Session& session, const SshHost& host, uint64_t node_id,
+                      const std::string& package) {
+  if (package.empty()) return true;
+  SayProgress(session, format("node {}: installing the package on {}", node_id, host.name));
+  return session.Check(host.Install(package));
+}
+
+bool SetUpMachine(Session& session, const SshHost& host, const admin::Bundle& bundle) {
   SayProgress(session,
               format("node {}: running `holdfast setup` on {}", bundle.node_id(), host.name));
   return session.Check(

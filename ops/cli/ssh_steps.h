@@ -22,13 +22,17 @@ namespace holdfast::cli {
 // Adds --ssh-user and --ssh-command, which require the option `needed` unless that is null.
 void AddSshOptions(CLI::App* command, SshOptions* options, CLI::Option* needed);
 
-// Checks, without changing it, that the machine can become node `node_id`.
+// Checks, without changing it, that the machine can become node `node_id`. If that `has_begun`, the
+// machine must still have its files.
 absl::Status CheckNewMachine(const SshHost& host, uint64_t node_id, const std::string& directory,
-                             bool gets_package);
+                             bool gets_package, bool has_begun);
 
-// Installs `package` unless it is empty, and runs `holdfast setup` with the bundle.
-bool SetUpMachine(Session& session, const SshHost& host, const std::string& package,
-                  const admin::Bundle& bundle);
+// Does nothing if `package` is empty.
+bool InstallOnMachine(Session& session, const SshHost& host, uint64_t node_id,
+                      const std::string& package);
+
+// Runs `holdfast setup` with the bundle.
+bool SetUpMachine(Session& session, const SshHost& host, const admin::Bundle& bundle);
 
 // Waits, until the session's deadline, for `nodes` to vote in all groups and for node `replaced` to
 // have left.

@@ -4,6 +4,8 @@
 #include <fmt/ranges.h>
 #include <google/protobuf/struct.pb.h>
 
+#include <absl/strings/ascii.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
@@ -93,13 +95,22 @@ void AddUserAdd(CLI::App* user, Session& session) {
   AddRights(verb, request->mutable_rights());
   password->AddOption(verb);
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
+  const CLI::Option* const if_missing = verb->add_flag("--if-missing")->description(kIfMissingHelp);
   verb->footer(
       "Examples:\n"
       "  holdfast user add billing --senders @shop.example --contact anna@example.com\n"
       "  holdfast user add shop --senders @shop.example --rate-limit 2000/1h\n"
       "  holdfast user add scanner --senders scans@example.com --networks 10.1.0.0/16\n"
       "  holdfast user add billing --senders @shop.example --password-stdin < file");
-  session.OnChange(verb, [&session, request, password] {
+  session.OnChange(verb, [&session, request, password, if_missing] {
+    admin::UserListResponse list;
+    if (*if_missing &&
+        (!session.Call(&UserStub::UserList, {}, &list) ||
+         NoteIfExists(session,
+                      std::ranges::count(list.users(), absl::AsciiStrToLower(request->name()),
+                                         &admin::User::name) > 0,
+                      "user " + request->name())))
+      return;
     if (!password->Get(request->name(), session, request->mutable_password())) return;
     admin::UserAddResponse response;
     if (!session.Call(&UserStub::UserAdd, *request, &response)) return;
@@ -316,7 +327,15 @@ void AddApiKeyAdd(CLI::App* key, Session& session) {
   verb->add_option("--note,--comment", *request->mutable_comment(), "what the key is used for");
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   verb->footer("Examples:\n  holdfast user key add shop --scopes send,events");
-  session.OnChange(verb, [&session, request] {
+  const CLI::Option* const if_missing =
+      verb->add_flag("--if-missing")->description("succeed without a change if the user has a key");
+  session.OnChange(verb, [&session, request, if_missing] {
+    admin::ApiKeyListRequest own;
+    own.set_user(request->user());
+    admin::ApiKeyListResponse list;
+    if (*if_missing && (!session.Call(&admin::ApiKeys::Stub::ApiKeyList, own, &list) ||
+                        NoteIfExists(session, !list.keys().empty(), "a key of " + request->user())))
+      return;
     session.Show(&admin::ApiKeys::Stub::ApiKeyAdd, *request, [&](const auto& response) {
       session.out() << response.key() << '\n';
       session.err() << "note: the key is shown only once; its id is " << response.id() << '\n';
@@ -378,6 +397,14 @@ std::string NewPassword() {
   std::string password = "hf_";
   for (const unsigned char byte : random) password += kLetters[byte % kLetters.size()];
   return password;
+}
+
+bool NoteIfExists(Session& session, bool exists, const std::string& what) {
+  if (!exists) return false;
+  session.out() << (session.json() ? "{}" : Shown(what) + " already exists; nothing was changed")
+                << '\n';
+  session.OmitWhere();
+  return true;
 }
 
 void AddUser(CLI::App& app, Session& session) {

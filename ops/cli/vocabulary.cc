@@ -15,7 +15,7 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
     {"",
      "--accept-loss --accept-terms --acme --again --aliases --all --allow-dead-link "
      "--allow-http --allow-raw-html --any-network --any-sender --api --body --by-sender "
-     "--checksums "
+     "--adopt --checksums --if-missing "
      "--complete --configured --console --csv --down --dry-run --ed25519 --everybody --failed "
      "--exit-code --follow "
      "--force --forget --help --hold-queued --include-quarantined --include-unsubscribed "

@@ -42,7 +42,7 @@ const WordSet kReleasedHomonyms = {"cert admin --node",
                                    "user key add --comment"};
 const WordSet kIrregularVerbs = {"del", "delete", "get",  "load",    "ls",
                                  "rm",  "start",  "stop", "suspend", "update"};
-const WordSet kNumericPlaceholders = {"NODE_ID", "NUMBER", "PORT", "SIZE"};
+const WordSet kNumericPlaceholders = {"NUMBER", "PORT", "SIZE"};
 const std::map<std::string, std::string> kOptionSynonyms = {{"--recipient", "--to"},
                                                             {"--sender", "--from"}};
 
@@ -81,7 +81,7 @@ class VocabularyCheck {
     const bool is_number = option.get_name() == "--port" || type.starts_with("UINT") ||
                            type.starts_with("INT") || type.starts_with("FLOAT");
     Require(placeholder->empty() == (option.get_items_expected_max() == 0) &&
-                (placeholder == "DURATION" ||
+                (placeholder == "DURATION" || placeholder == "NODE_ID" ||
                  is_number == kNumericPlaceholders.contains(std::string(*placeholder))),
             where + " takes another kind of value");
     if (option.get_name() == "--reason") {
@@ -129,7 +129,7 @@ TEST(VocabularyTest, IrregularWordsAreFound) {
   EXPECT_EQ(VocabularyFindings([&text](CLI::App& command) {
               command.group("Other");
               for (const char* const names :
-                   {"--max-rows", "--node", "--force", "--domain,--to", "--socket", "--sender"}) {
+                   {"--max-rows", "--bits", "--force", "--domain,--to", "--socket", "--sender"}) {
                 command.add_option(names, text);
               }
               command.add_option("--reason", text)->required();
@@ -137,7 +137,7 @@ TEST(VocabularyTest, IrregularWordsAreFound) {
             }),
             "version belongs to no task\n"
             "version --max-rows is not in ops/cli/vocabulary.cc\n"
-            "version --node takes another kind of value\n"
+            "version --bits takes another kind of value\n"
             "version --force takes another kind of value\n"
             "version --to has two meanings\n"
             "version --socket hides a global option\n"

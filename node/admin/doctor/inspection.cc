@@ -8,6 +8,7 @@
 #include "node/admin/doctor/doctor.h"
 #include "node/admin/doctor/probes.h"
 #include "node/admin/explain/route_question.h"
+#include "node/common/peer_reach.h"
 
 namespace holdfast::node {
 namespace {
@@ -29,6 +30,23 @@ void InspectOldDevices(uint64_t node, const ListenerSettings& listener, Diagnosi
   for (const Network& one : listener.plaintext_auth_from) networks += " " + one.ToString();
   if (!networks.empty()) add("passwords without TLS from" + networks, "plaintext_auth_from");
   if (listener.allows_legacy_tls) add("TLS 1.0 and 1.1", "allow_legacy_tls");
+}
+
+// Open connections outlive a name, so nothing else shows this before the next restart.
+void InspectPeerAddresses(const admin::ClusterStatusResponse& cluster, Diagnosis* out) {
+  for (const admin::ClusterNode& peer : cluster.nodes()) {
+    if (peer.node_id() == cluster.node_id() ||
+        !absl::IsNotFound(ResolvePeer(peer.address()).status()))
+      continue;
+    out->Add(NodeSubject(peer.node_id()),
+             {Verdict::kFail,
+              "name",
+              format("node {} cannot resolve its peer address {}; restore that name, or set the "
+                     "member's peer_address in the cluster file",
+                     cluster.node_id(), peer.address()),
+              {}},
+             "holdfast export");
+  }
 }
 
 }  // namespace
@@ -62,6 +80,9 @@ void Doctor::Inspect(const std::string& destination, Diagnosis* out) const {
              edit->remedy.Command());
   }
   DiagnoseBackup(self_, parts_.health.backup(), parts_.clock.Now(), out);
+  admin::ClusterStatusResponse cluster;
+  parts_.status.GetCluster(&cluster).IgnoreError();  // Only its list of nodes is needed.
+  InspectPeerAddresses(cluster, out);
   if (parts_.settings.store_only) return;
   InspectCertificates(out);
   for (const ListenerSettings& one : parts_.settings.listeners) InspectOldDevices(self_, one, out);

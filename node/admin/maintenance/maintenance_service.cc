@@ -16,6 +16,9 @@
 #include "node/admin/core/audit_note.h"
 #include "node/admin/maintenance/cluster_scrub.h"
 #include "node/admin/maintenance/installed_program.h"
+#include "node/admin/maintenance/member_duty.h"
+#include "node/admin/maintenance/member_file.h"
+#include "node/admin/maintenance/peer_address_duty.h"
 #include "node/admin/maintenance/restart_lock.h"
 #include "node/admin/maintenance/scrubber.h"
 #include "node/common/cluster_health.h"
@@ -64,6 +67,8 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
                        .interval = absl::Seconds(5),
                        .feature = Feature::kRebuilds,
                        .pass = [this](const DutyPass& pass) { RebuildIfNeeded(pass); }});
+    AddPeerAddressDuty(parts_);
+    AddMemberDuty(parts_, std::bind_front(&MaintenanceService::RestartForTrial, this));
   }
 
   HOLDFAST_ADMIN_METHOD(RestartLock, Lock);
@@ -140,7 +145,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
   NodeSettings NextSettings() const {
     if (parts_.config_file.empty()) return parts_.settings;
     const FileText file = ReadConfigFile(parts_.config_file);
-    const auto next = ReadNodeConfig(file.text, {.check_files = false});
+    const auto next = ReadNodeConfig(WithSavedSettings(file.text), {.check_files = false});
     return file.problems.empty() && next.ok() ? next.settings : parts_.settings;
   }
 
@@ -227,6 +232,10 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     absl::Status status = Drain(call, request.deadline_seconds());
     // Its commit also shows that the cluster still has a quorum.
     if (status.ok()) status = Audit(call);
+    return RestartOrUndrain(call, status);
+  }
+
+  absl::Status RestartOrUndrain(const AdminCall& call, const absl::Status& status) {
     if (!status.ok()) {
       (void)parts_.cluster.Undrain();  // Fails only if the node is stopping anyway.
       return status;
@@ -234,6 +243,25 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     Log(LogLevel::kInfo, "restart_requested", {{"actor", call.actor}});
     parts_.restart();
     return absl::OkStatus();
+  }
+
+  absl::Status RestartForTrial(const admin::MemberSettings& settings) {
+    const AdminCall call{"holdfastd", parts_.clock.Now() + parts_.settings.timing.drain_deadline +
+                                          4 * kHealthPatience};
+    if (IsDrained()) return absl::FailedPreconditionError("a restart would end its drain");
+    HOLDFAST_RETURN_IF_ERROR(WouldStart(""));
+    HOLDFAST_RETURN_IF_ERROR(HoldLock(call, settings.token().empty()
+                                                ? format("settings of node {}", settings.node_id())
+                                                : settings.token()));
+    admin::ClusterStatusResponse cluster;
+    HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Status(&cluster));
+    // With one or two nodes, mail pauses in any case.
+    const bool drains = !ClusterProblem(cluster, cluster.node_id()).empty() ||
+                        WhyIndispensable(cluster, cluster.node_id()).empty();
+    if (drains) HOLDFAST_RETURN_IF_ERROR(CheckOthers());
+    absl::Status status = drains ? Drain(call, 0) : absl::OkStatus();
+    if (status.ok()) status = SaveTrialSettings(parts_.settings.data_dir, settings);
+    return RestartOrUndrain(call, status);
   }
 
   absl::Status LeaveForRebuild(const AdminCall& call, const peer_call::Rebuild& request) {

@@ -1,6 +1,7 @@
 // node/admin/maintenance/maintenance_service.h
 // The Maintenance service of proto/maintenance.proto. It never installs software. It also has the
-// node rebuilt when its scrub finds a file that cannot be repaired.
+// node rebuilt when its scrub finds a file that cannot be repaired, and runs the duties of
+// member_duty.h and peer_address_duty.h.
 // Threads: called on gRPC's threads, which wait here. Lifetime: the parts outlive it.
 #pragma once
 
@@ -13,6 +14,7 @@
 #include "node/replication/control/feature_level.h"
 #include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
+#include "node/replication/peers/peer_room.h"
 #include "node/replication/peers/peers.h"
 #include "node/replication/records/record_store.h"
 #include "node/runtime/cluster/cluster_verbs.h"
@@ -37,6 +39,10 @@ struct MaintenanceParts : NodeEnv {
   const RebuildDuties& rebuilds;
   std::function<void()> reexecute;  // See NodeProcess.
   Context& blocking;                // For a duty that drains the node.
+  PeerRoom& room;
+  Context& member_context;  // Waits for DNS, connections and commits.
+  std::string config_text;  // See NodeProcess, also for the next.
+  std::function<bool()> has_started;
 };
 
 std::unique_ptr<grpc::Service> MakeMaintenanceService(MaintenanceParts parts);

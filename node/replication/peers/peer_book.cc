@@ -16,9 +16,19 @@ void PeerBook::Rebuild() {
     peers_.erase(node);
     moved_.erase(node);
   }
-  for (const auto& [node, address] : moved_) {
-    if (peers_.contains(node)) peers_[node] = address;
+  for (const Addresses* source : {&assigned_, &moved_}) {
+    for (const auto& [node, address] : *source) {
+      if (peers_.contains(node)) peers_[node] = address;
+    }
   }
+}
+
+void PeerBook::Assign(Addresses assigned) {
+  for (const auto& [node, address] : assigned) {
+    if (assigned_[node] != address) moved_.erase(node);
+  }
+  assigned_ = std::move(assigned);
+  Rebuild();
 }
 
 void PeerBook::SetNodes(const std::vector<PeerChange>& changes) {
@@ -45,7 +55,7 @@ bool PeerBook::OnTold(NodeId peer, const std::string& address) {
 
 std::vector<std::string> PeerBook::Configured(NodeId peer) const {
   std::vector<std::string> addresses;
-  for (const Addresses* source : {&file_, &listed_, &told_}) {
+  for (const Addresses* source : {&assigned_, &file_, &listed_, &told_}) {
     if (source->contains(peer)) addresses.push_back(source->at(peer));
   }
   return addresses;

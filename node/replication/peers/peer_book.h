@@ -2,7 +2,7 @@
 // PeerBook lists the other nodes that this one connects to, and their addresses. In order of
 // precedence, an address comes from:
 //   1. Move(), until the node file's entry for that peer changes;
-//   2. the node file;
+//   2. Assign(), or else the node file;
 //   3. the control group's list of added nodes;
 //   4. the heartbeat of a node that is in neither. It was added while this node was down, and may
 //      be the only one that can send this node the list.
@@ -35,6 +35,9 @@ class PeerBook {
   // A node of this cluster says where it is. True: it was not known.
   bool OnTold(NodeId peer, const std::string& address);
 
+  // The addresses that an operator has set for the whole cluster. A new one ends a move.
+  void Assign(Addresses assigned);
+
   // The peer was found at this address; see PeerLocator.
   void Move(NodeId peer, const std::string& address);
   // The moves as text, to keep them across restarts. Loading skips malformed lines, and with
@@ -54,6 +57,7 @@ class PeerBook {
 
   const NodeId self_;
   const Addresses file_;
+  Addresses assigned_;
   Addresses moved_;
   Addresses listed_;
   Addresses told_;

@@ -47,6 +47,11 @@ bool SaysRemoved(const absl::Status& refusal, NodeId self) {
          std::string_view::npos;
 }
 
+std::string Substituted(const std::map<std::string, std::string>& substitutes,
+                        const std::string& address) {
+  return substitutes.contains(address) ? substitutes.at(address) : address;
+}
+
 // Answers of one round of questions.
 class Round {
  public:
@@ -143,6 +148,19 @@ void PeerRoom::OnTold(NodeId peer, const std::string& address) {
   if (book_.OnTold(peer, address)) told_.store(true, std::memory_order_release);
 }
 
+void PeerRoom::AssignAddresses(PeerBook::Addresses assigned) {
+  MutexLock lock(mutex_);
+  const PeerBook::Addresses before = book_.peers();
+  book_.Assign(std::move(assigned));
+  if (book_.peers() != before) told_ = true;
+}
+
+void PeerRoom::SubstituteAddresses(std::map<std::string, std::string> substitutes) {
+  MutexLock lock(mutex_);
+  if (substitutes != substitutes_) told_ = true;
+  substitutes_ = std::move(substitutes);
+}
+
 void PeerRoom::LoadMoves() {
   // Without the file, peers that have moved are found again when they connect.
   const std::string path = settings_.data_dir + kMovesFile;
@@ -159,7 +177,7 @@ void PeerRoom::FollowMoves() {
   {
     MutexLock lock(mutex_);
     for (const auto& [node, address] : book_.peers())
-      views[node] = {address, book_.Configured(node)};
+      views[node] = {Substituted(substitutes_, address), book_.Configured(node)};
   }
   const std::vector<raft::PeerAddress> moved = addresses_.Tick(*transport_, std::move(views));
   if (moved.empty()) return;
@@ -211,7 +229,8 @@ std::string PeerRoom::CheckPacketLoss() {
 std::vector<raft::PeerAddress> PeerRoom::PeerAddresses() const {
   std::vector<raft::PeerAddress> addresses;
   MutexLock lock(mutex_);
-  for (const auto& [node, address] : book_.peers()) addresses.push_back({node, address});
+  for (const auto& [node, address] : book_.peers())
+    addresses.push_back({node, Substituted(substitutes_, address)});
   return addresses;
 }
 

@@ -122,6 +122,11 @@ class PeerRoom final : public Peers {
   FormingRecord record() const;
   std::string incarnation() const { return record().incarnation; }
 
+  // As PeerBook::Assign(). This and the next take effect at the next Tick().
+  void AssignAddresses(PeerBook::Addresses assigned);
+  // For each address whose name cannot be resolved now, the one to connect to instead.
+  void SubstituteAddresses(std::map<std::string, std::string> substitutes);
+
   void Stop();
 
  private:
@@ -154,6 +159,7 @@ class PeerRoom final : public Peers {
   std::unique_ptr<raft::GrpcTransport> transport_;
   mutable Mutex mutex_;
   PeerBook book_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, std::string> substitutes_ ABSL_GUARDED_BY(mutex_);
   absl::Duration refused_as_duplicate_ ABSL_GUARDED_BY(mutex_) = -absl::InfiniteDuration();
   std::set<NodeId> told_absence_ ABSL_GUARDED_BY(mutex_);
   absl::Duration next_absence_ = -absl::InfiniteDuration();

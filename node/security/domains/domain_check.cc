@@ -45,6 +45,21 @@ bool IsReachable(const smtp::IpAddress& address) {
   return bytes && !IsPrivate(*bytes) && !IsLoopback(*bytes);
 }
 
+// A node behind NAT is assumed to send from the public address of its host name, if there is
+// exactly one of that family.
+ClusterIdentity WithNamedAddresses(ClusterIdentity identity, smtp::DnsNotes& dns) {
+  for (RelayNode& node : identity.nodes) {
+    for (smtp::IpAddress& own : node.addresses) {
+      const auto bytes = ParseIpAddress(own.ToString());
+      if (!bytes || IsLoopback(*bytes) || IsReachable(own) || !IsQualifiedName(node.name)) continue;
+      const smtp::AddressAnswer* const named = own.is_v4() ? dns.A(node.name) : dns.Aaaa(node.name);
+      if (named != nullptr && named->records.size() == 1 && IsReachable(named->records[0]))
+        own = named->records[0];
+    }
+  }
+  return identity;
+}
+
 // An outbound address and the EHLO names used from it.
 struct Outgoing {
   smtp::IpAddress address;
@@ -55,7 +70,23 @@ std::vector<Outgoing> OutgoingOf(const ClusterIdentity& identity) {
   std::vector<Outgoing> all;
   std::vector<std::string> names;
   for (const RelayNode& node : identity.nodes) names.push_back(node.name);
-  for (const smtp::IpAddress& address : identity.public_addresses) all.push_back({address, names});
+  for (const smtp::IpAddress& address : identity.public_addresses) {
+    std::vector<std::string> owners;
+    for (const RelayNode& node : identity.nodes) {
+      if (std::ranges::count(node.addresses, address) > 0) owners.push_back(node.name);
+    }
+    if (owners.empty()) {
+      all.push_back({address, names});
+      continue;
+    }
+    // A node that has none of the listed addresses may use any of them.
+    for (const RelayNode& node : identity.nodes) {
+      if (std::ranges::find_first_of(node.addresses, identity.public_addresses) ==
+          node.addresses.end())
+        owners.push_back(node.name);
+    }
+    all.push_back({address, owners});
+  }
   if (!all.empty()) return all;
   for (const RelayNode& node : identity.nodes) {
     for (const smtp::IpAddress& address : node.addresses) {
@@ -539,8 +570,9 @@ std::string_view ToString(Verdict verdict) {
   return "?";
 }
 
-std::vector<Finding> CheckDomain(const DomainFacts& facts, const ClusterIdentity& identity,
-                                 absl::Time now, smtp::DnsNotes& dns) {
+std::vector<Finding> CheckDomain(const DomainFacts& facts, ClusterIdentity identity, absl::Time now,
+                                 smtp::DnsNotes& dns) {
+  identity = WithNamedAddresses(std::move(identity), dns);
   std::vector<Finding> findings;
   if (facts.sends) {
     Finding spf = Spf(facts, identity, dns);
@@ -574,7 +606,8 @@ bool WantsMtaStsPolicy(const std::string& domain, const ClusterIdentity& identit
 
 std::string MtaStsUrl(const std::string& domain) { return smtp::MtaStsUrl(domain); }
 
-std::vector<Finding> CheckNodes(const ClusterIdentity& identity, smtp::DnsNotes& dns) {
+std::vector<Finding> CheckNodes(ClusterIdentity identity, smtp::DnsNotes& dns) {
+  identity = WithNamedAddresses(std::move(identity), dns);
   std::vector<Finding> findings;
   std::map<std::string, std::vector<smtp::IpAddress>> by_name;
   for (const Outgoing& one : OutgoingOf(identity)) {

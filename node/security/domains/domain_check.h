@@ -108,14 +108,14 @@ HostAddresses LookUpHost(const std::string& name, smtp::DnsNotes& dns);
 // Whether this is a fully qualified host name, as opposed to a literal such as "[192.0.2.1]".
 bool IsQualifiedName(const std::string& name);
 
-std::vector<Finding> CheckDomain(const DomainFacts& facts, const ClusterIdentity& identity,
-                                 absl::Time now, smtp::DnsNotes& dns);
+std::vector<Finding> CheckDomain(const DomainFacts& facts, ClusterIdentity identity, absl::Time now,
+                                 smtp::DnsNotes& dns);
 // Whether the domain has a policy and this cluster is its MX. `dns` as for CheckDomain().
 bool WantsMtaStsPolicy(const std::string& domain, const ClusterIdentity& identity,
                        smtp::DnsNotes& dns);
 std::string MtaStsUrl(const std::string& domain);
 // The checks common to all domains: the nodes' PTR records and EHLO names.
-std::vector<Finding> CheckNodes(const ClusterIdentity& identity, smtp::DnsNotes& dns);
+std::vector<Finding> CheckNodes(ClusterIdentity identity, smtp::DnsNotes& dns);
 
 Verdict WorstOf(const std::vector<Finding>& findings);
 

@@ -114,7 +114,17 @@ TEST_F(DomainCheckTest, SpfThatIsInvalid) {
   ExpectFixedByAdvice("SPF", "fail: invalid record: shop.example has 2 SPF records instead of one");
 }
 
+TEST_F(DomainCheckTest, ANodeBehindANatHasTheAddressOfItsName) {
+  identities_.nodes[0].addresses = {Ip("10.0.0.1")};
+  identities_.nodes[1].addresses = {Ip("10.0.0.2")};
+  zone_.Add("shop.example", "TXT", "v=spf1 ip4:192.0.2.1 -all");
+  EXPECT_TRUE(Say("SPF").starts_with("fail: does not authorize 192.0.2.2")) << Say("SPF");
+  identities_.public_addresses = {Ip("192.0.2.1"), Ip("192.0.2.2")};
+  EXPECT_TRUE(Say("EHLO").starts_with("ok")) << Say("EHLO");
+}
+
 TEST_F(DomainCheckTest, SpfBehindANat) {
+  zone_.Remove("relay2.example.com");
   identities_.nodes[1].addresses = {Ip("10.0.0.2")};
   EXPECT_EQ(Say("PTR"), "ok: 192.0.2.1 is relay1.example.com (forward-confirmed)");
   zone_.Add("shop.example", "TXT", "v=spf1 ip4:192.0.2.1 -all");

@@ -3,7 +3,7 @@
 // them in their status heartbeats.
 //
 // The address comes from the node file, or else from the kernel's routing table. Addresses after
-// NAT cannot be detected and must be set in the policy (outbound { public_addresses }).
+// NAT cannot be detected; domain_check.cc assumes that of the host name.
 //
 // Threads:  thread-safe. Lifetime: everything in Parts outlives it.
 #pragma once

@@ -428,14 +428,19 @@ class Planner {
     std::string grow;
     uint64_t id = state_.cluster.next_node_id();
     for (const config::MemberEntry& member : want_.members()) {
-      if (!known.insert(member.hostname()).second) continue;
+      if (!known.insert(member.hostname()).second || !member.renamed_from().empty()) continue;
       grow += format(" --new-node {}={}", id, member.hostname());
+      if (!member.peer_address().empty()) grow += ",peer=" + member.peer_address();
+      for (const std::string& source : member.source_addresses()) grow += ",source=" + source;
       if (member.store_only()) grow += format(" --store-only-node {}", id);
       ++id;
     }
     if (!grow.empty()) plan_.membership_commands.push_back("holdfast cluster grow --ssh" + grow);
     for (const admin::ClusterNode& member : state_.cluster.nodes()) {
-      if (ByName(want_.members()).Has(MemberHostname(member))) continue;
+      if (ByName(want_.members()).Has(MemberHostname(member)) ||
+          std::ranges::count(want_.members(), MemberHostname(member),
+                             &config::MemberEntry::renamed_from) > 0)
+        continue;
       if (options_.prune) {
         plan_.membership_commands.push_back(
             format("holdfast cluster remove --node {}", member.node_id()));

@@ -4,6 +4,8 @@
 #include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
+#include "ops/cli/apply/member_plan.h"
+
 namespace holdfast::cli {
 namespace {
 
@@ -147,6 +149,31 @@ TEST_F(ApplyPlanTest, MembershipBecomesCommands) {
   EXPECT_THAT(plan_.membership_commands,
               ElementsAre("holdfast cluster grow --ssh --new-node 4=b.test --store-only-node 4",
                           "holdfast cluster remove --node 1"));
+}
+
+TEST_F(ApplyPlanTest, ANodeFileOverridesServicesUnlessItsValueWasAdopted) {
+  Add(state_.cluster, "nodes { node_id: 1 hostname: 'a.test' } feature_level: 5");
+  admin::MemberReport& report = *state_.members.add_reports();
+  report.set_node_id(1);
+  report.set_file("ready_address: '127.0.0.1:1'");
+  report.set_running(report.file());
+  EXPECT_TRUE(PlanMemberSettings(ClusterFile(Exported()), state_, false, false).steps.empty());
+  const ClusterFile file("services { ready_address: '127.0.0.1:2' }");
+  const auto plan = [&](bool adopt) { return PlanMemberSettings(file, state_, adopt, false); };
+  EXPECT_THAT(plan(false).overrides, ElementsAre("a.test: ready_address"));
+  EXPECT_TRUE(plan(false).steps.empty());
+  const MemberStep step = plan(true).steps.at(0);
+  EXPECT_TRUE(step.restarts);
+  *state_.members.add_settings() = step.after;
+  EXPECT_TRUE(plan(false).overrides.empty());
+  report.set_file("ready_address: '127.0.0.1:3'");
+  EXPECT_THAT(plan(false).overrides, ElementsAre("a.test: ready_address"));
+  for (const char* const text : {"\nservices {}", "\nservices { api { address: 'x' } }",
+                                 "\nmembers { hostname: 'b.test' renamed_from: 'c.test' }"}) {
+    EXPECT_EQ(PlanMemberSettings(ClusterFile(text), state_, true, false).problems.at(0).line, 2);
+  }
+  state_.cluster.set_feature_level(4);
+  EXPECT_THAT(plan(true).problems.at(0).text, HasSubstr("feature level 5"));
 }
 
 }  // namespace

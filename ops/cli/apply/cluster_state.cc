@@ -7,7 +7,9 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "node/common/member_settings.h"
 #include "node/config/written_names.h"
+#include "ops/cli/apply/member_plan.h"
 
 namespace holdfast::cli {
 namespace {
@@ -51,6 +53,15 @@ std::string MemberHostname(const admin::ClusterNode& member) {
                                ? member.address().substr(0, member.address().rfind(':'))
                                : member.hostname();
   return node::WrittenDomain(name).value_or(name);
+}
+
+std::string PeerAddressOf(const admin::ClusterNode& member,
+                          const admin::ClusterStatusResponse& cluster,
+                          const admin::MemberListResponse& members) {
+  const std::string& assigned = node::SettingsOfMember(members, member.node_id()).peer_address();
+  if (!assigned.empty()) return assigned;
+  if (member.node_id() != cluster.node_id() || member.address().empty()) return member.address();
+  return member.hostname() + member.address().substr(member.address().rfind(':'));
 }
 
 bool SharesAllHostnames(const config::AcmeEntry& acme, const ClusterState& state) {
@@ -98,6 +109,7 @@ config::ClusterFile EntriesOf(const ClusterState& state) {
     entry.set_hostname(MemberHostname(member));
     if (member.store_only()) entry.set_store_only(true);
   }
+  ExportMemberSettings(state, &file);
   return file;
 }
 

@@ -10,6 +10,7 @@
 #include "proto/admin.pb.h"
 #include "proto/cluster_file.pb.h"
 #include "proto/dkim.pb.h"
+#include "proto/members.pb.h"
 #include "proto/secrets.pb.h"
 #include "proto/users.pb.h"
 #include "proto/webhook.pb.h"
@@ -25,6 +26,7 @@ struct ClusterState {
   admin::AcmeStatusResponse acme;
   admin::WebhookListResponse webhooks;
   admin::AccountListResponse accounts;
+  admin::MemberListResponse members;
 };
 
 // Without the policy and references to secrets.
@@ -32,6 +34,12 @@ config::ClusterFile EntriesOf(const ClusterState& state);
 
 // A node that was never heard is known only by the host in its address.
 std::string MemberHostname(const admin::ClusterNode& member);
+
+// Where the other nodes reach `member`; empty for a single node. The node that answered reports the
+// address on which it listens, so without a setting its host name is assumed.
+std::string PeerAddressOf(const admin::ClusterNode& member,
+                          const admin::ClusterStatusResponse& cluster,
+                          const admin::MemberListResponse& members);
 
 // If so, `shared_only` has no effect by which it could be seen.
 bool SharesAllHostnames(const config::AcmeEntry& acme, const ClusterState& state);

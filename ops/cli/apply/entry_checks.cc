@@ -14,6 +14,7 @@
 #include "node/config/config_values.h"
 #include "node/config/network_address.h"
 #include "node/config/written_names.h"
+#include "raft/transport/peer_address.h"
 
 namespace holdfast::cli {
 namespace {
@@ -110,6 +111,14 @@ class EntryChecks {
     for (auto& entry : *content.mutable_members()) {
       Expect(!entry.hostname().empty(), entry, "hostname", "a host name");
       Text(entry, "hostname", "a host name", node::WrittenDomain);
+      Text(entry, "renamed_from", "a host name", node::WrittenDomain);
+      Text(entry, "peer_address", "HOST or HOST:PORT", [](const std::string& text) {
+        const auto address = raft::ReadHostAndPort(text, /*default_port=*/1);
+        return ValidIf(address && address->port != 0, absl::AsciiStrToLower(text));
+      });
+      Text(entry, "source_addresses", "an IP address", [](const std::string& text) {
+        return ValidIf(node::ParseIpAddress(text).has_value(), text);
+      });
     }
     Expect(content.webhooks_size() <= 32, content, "webhooks", "at most 32");
     Expect(content.administrators_size() <= 1000, content, "administrators", "at most 1000");

@@ -7,8 +7,10 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/common/member_settings.h"
 #include "ops/cli/remote/contexts.h"
 #include "ops/cli/remote/tls_diagnosis.h"
+#include "proto/members.grpc.pb.h"
 #include "raft/transport/peer_address.h"
 
 namespace holdfast::cli {
@@ -78,6 +80,16 @@ absl::StatusOr<RemoteNode> ReachNode(const std::string& address, const admin::Ad
   RemoteNode node{address, *channel, {}};
   HOLDFAST_ASSIGN_OR_RETURN(node.cluster, node.Call(&admin::Admin::Stub::ClusterStatus,
                                                     admin::ClusterStatusRequest(), kReachSeconds));
+  const auto has_two_names = [&node](const admin::ClusterNode& one) {
+    return one.node_id() != node.cluster.node_id() &&
+           HostOfAddress(one.address()) != one.hostname();
+  };
+  if (node.cluster.feature_level() >= node::kMemberSettingsLevel &&
+      std::ranges::any_of(node.cluster.nodes(), has_two_names)) {
+    // A node that is starting or was removed does not answer this.
+    node.members =
+        node.Call(&admin::Members::Stub::MemberList, {}, kReachSeconds).value_or(node.members);
+  }
   return node;
 }
 
@@ -101,10 +113,18 @@ absl::StatusOr<RemoteNode> ChooseNode(const std::vector<std::string>& addresses,
   return absl::UnavailableError(causes);
 }
 
+std::string AdminHostOf(const admin::ClusterNode& member,
+                        const admin::MemberListResponse& members) {
+  const admin::MemberSettings& settings = node::SettingsOfMember(members, member.node_id());
+  const std::string& name = member.hostname().empty() ? settings.hostname() : member.hostname();
+  return settings.peer_address().empty() || name.empty() ? HostOfAddress(member.address()) : name;
+}
+
 std::string AdminAddressOf(const admin::ClusterNode& member, const RemoteNode& from) {
   std::optional<raft::HostAndPort> address = raft::ReadHostAndPort(member.address());
   const std::optional<raft::HostAndPort> known = raft::ReadHostAndPort(from.address);
   if (member.node_id() == from.cluster.node_id() || !address || !known) return from.address;
+  address->host = AdminHostOf(member, from.members);
   address->port =
       member.admin_port() != 0 ? static_cast<uint16_t>(member.admin_port()) : known->port;
   return address->ToString();

@@ -14,6 +14,7 @@
 #include "base/status.h"
 #include "proto/admin.grpc.pb.h"
 #include "proto/bundle.pb.h"
+#include "proto/members.pb.h"
 
 namespace holdfast::cli {
 
@@ -37,7 +38,8 @@ absl::Status FromGrpc(const grpc::Status& status);
 struct RemoteNode {
   std::string address;
   std::shared_ptr<grpc::Channel> channel;
-  admin::ClusterStatusResponse cluster;  // Its view when the connection was made.
+  admin::ClusterStatusResponse cluster;    // Its view when the connection was made.
+  admin::MemberListResponse members = {};  // Only if AdminHostOf() needs it.
 
   template <typename Stub, typename Request, typename Response>
   absl::StatusOr<Response> Call(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&,
@@ -62,7 +64,11 @@ absl::StatusOr<RemoteNode> ChooseNode(const std::vector<std::string>& addresses,
                                       const admin::AdminBundle& tls,
                                       CallDeadline deadline = CallDeadline::max());
 
-// Where a member in `from.cluster` serves the admin API: at its cluster host, on the port that it
+// Where an administrator reaches another member: by its public name if it was given a separate peer
+// address, which may be private, and otherwise at its cluster host.
+std::string AdminHostOf(const admin::ClusterNode& member, const admin::MemberListResponse& members);
+
+// Where a member in `from.cluster` serves the admin API: at that host, on the port that it
 // reports or else on that of `from`.
 std::string AdminAddressOf(const admin::ClusterNode& member, const RemoteNode& from);
 

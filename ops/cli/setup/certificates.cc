@@ -363,6 +363,20 @@ absl::StatusOr<KeyedCertificate> Finish(X509* certificate, EVP_PKEY* key, X509* 
   return ToPem(certificate, key);
 }
 
+absl::Status PrependHost(X509* certificate, const std::string& host) {
+  const NamesPtr before = AlternativeNames(certificate);
+  const NamesPtr after(GENERAL_NAMES_new());
+  HOLDFAST_RETURN_IF_ERROR(AddHost(after.get(), host));
+  for (int i = 0; i < sk_GENERAL_NAME_num(before.get()); ++i) {
+    GENERAL_NAME* const name = sk_GENERAL_NAME_value(before.get(), i);
+    if (GENERAL_NAME_cmp(name, sk_GENERAL_NAME_value(after.get(), 0)) == 0) continue;
+    sk_GENERAL_NAME_push(after.get(), GENERAL_NAME_dup(name));
+  }
+  if (X509_add1_ext_i2d(certificate, NID_subject_alt_name, after.get(), 0, X509V3_ADD_REPLACE) == 1)
+    return absl::OkStatus();
+  return OpenSslFailed("name the certificate");
+}
+
 struct Issuer {
   CertificatePtr certificate;
   std::string cluster_id;
@@ -482,7 +496,8 @@ absl::StatusOr<KeyedCertificate> NewAdminCertificate(const KeyedCertificate& aut
 }
 
 absl::StatusOr<std::string> RenewedCertificate(const KeyedCertificate& authority,
-                                               std::string_view pem, const Validity& validity) {
+                                               std::string_view pem, const Validity& validity,
+                                               const std::vector<std::string>& added_hosts) {
   HOLDFAST_ASSIGN_OR_RETURN(const KeyPtr key, ReadKey(authority.key_pem));
   HOLDFAST_ASSIGN_OR_RETURN(const Issuer issuer,
                             FindIssuer(authority.certificate_pem, key.get(), AuthorityUse::kNodes));
@@ -492,6 +507,9 @@ absl::StatusOr<std::string> RenewedCertificate(const KeyedCertificate& authority
   ERR_clear_error();
   if (!is_ours) return Invalid("another CA has issued it");
   HOLDFAST_ASSIGN_OR_RETURN(const absl::Time until, EndOfLeaf(issuer, validity));
+  for (auto host = added_hosts.rbegin(); host != added_hosts.rend(); ++host) {
+    HOLDFAST_RETURN_IF_ERROR(PrependHost(made, *host));
+  }
   HOLDFAST_RETURN_IF_ERROR(SetSerial(made));
   const BioPtr out(BIO_new(BIO_s_mem()));
   if (ASN1_TIME_set(X509_getm_notBefore(made), absl::ToTimeT(validity.from)) == nullptr ||

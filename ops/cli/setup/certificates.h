@@ -73,9 +73,10 @@ absl::StatusOr<KeyedCertificate> NewAdminCertificate(const KeyedCertificate& aut
                                                      const Validity& validity);
 
 // The first certificate in `pem`, with the same key and a new validity. `authority` must have
-// issued it.
+// issued it. `added_hosts` come before its other names.
 absl::StatusOr<std::string> RenewedCertificate(const KeyedCertificate& authority,
-                                               std::string_view pem, const Validity& validity);
+                                               std::string_view pem, const Validity& validity,
+                                               const std::vector<std::string>& added_hosts = {});
 
 // Of the first cluster CA in `pem`.
 absl::StatusOr<std::string> ClusterIdOf(std::string_view pem);

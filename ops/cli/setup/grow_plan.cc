@@ -2,6 +2,7 @@
 
 #include <absl/strings/escaping.h>
 #include <absl/strings/str_replace.h>
+#include <absl/strings/str_split.h>
 #include <arpa/inet.h>
 #include <fmt/ranges.h>
 #include <google/protobuf/text_format.h>
@@ -13,6 +14,8 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "base/written_text.h"
+#include "node/common/member_settings.h"
+#include "raft/transport/peer_address.h"
 
 namespace holdfast::cli {
 namespace {
@@ -165,16 +168,77 @@ std::string AdminTcpLines(const std::string& directory, uint16_t port) {
       port, absl::CEscape(directory));
 }
 
+bool ReadNodeAttribute(const std::string& text, NewNode& node) {
+  const std::pair<std::string, std::string> parts = absl::StrSplit(text, absl::MaxSplits('=', 1));
+  const auto& [name, value] = parts;
+  const auto address = raft::ReadHostAndPort(value, /*default_port=*/0);
+  if (!address) return false;
+  if (name == "peer") {
+    node.peer = address->host;
+    if (address->port != 0) node.port = std::to_string(address->port);
+    return true;
+  }
+  if (name == "source") {
+    node.sources.push_back(value);
+    return IsIpAddress(value);
+  }
+  node.service_addresses[name] = value;
+  return (name == "listen" || name == "acme" || name == "api" || name == "console") &&
+         !address->IsName() && address->port != 0;
+}
+
+// Only the files of the member that is the pattern can be copied, so its `tls` files stay.
+absl::Status InheritServices(const std::string& inherited, config::NodeConfig& node) {
+  const config::TlsFiles files = node.tls();
+  admin::MemberSettings settings;
+  google::protobuf::TextFormat::PrintToString(node, settings.mutable_adopted());
+  settings.set_services(inherited);
+  settings.set_hostname(node::HostnameIn(inherited));
+  HOLDFAST_ASSIGN_OR_RETURN(
+      node, ParseMemberFile(node::WithMemberSettings(settings.adopted(), settings)));
+  if (node.tls().has_certificate_file() && files.has_certificate_file())
+    *node.mutable_tls() = files;
+  return absl::OkStatus();
+}
+
+// The first listener moves, and those on its port for another address family are dropped.
+void MoveSmtpListener(const std::string& address, config::NodeConfig& node) {
+  auto& all = *node.mutable_listeners();
+  if (all.empty()) all.Add();
+  const std::string port = ":" + all[0].address().substr(all[0].address().rfind(':') + 1);
+  const auto has_port = [&port](const config::Listener& one) {
+    return one.address().ends_with(port);
+  };
+  all.erase(std::remove_if(all.begin() + 1, all.end(), has_port), all.end());
+  all[0].set_address(address);
+}
+
+absl::Status SetServiceAddresses(const NewNode& fresh, config::NodeConfig& node) {
+  for (const auto& [name, address] : fresh.service_addresses) {
+    if (name == "api") node.mutable_api()->set_address(address);
+    if (name == "console") node.mutable_console()->set_address(address);
+    if (name == "acme") node.mutable_acme_addresses()->Assign(&address, &address + 1);
+    if (name != "listen") continue;
+    MoveSmtpListener(address, node);
+    if (std::ranges::count(node.listeners(0).roles(), config::TRUSTED) > 0) {
+      return InvalidPlan("listen= would move a TRUSTED listener, which could make an open relay");
+    }
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 std::string NewNode::address() const {
-  return host.find(':') == std::string::npos ? format("{}:{}", host, port)
-                                             : format("[{}]:{}", host, port);
+  const std::string& name = peer.empty() ? host : peer;
+  return name.find(':') == std::string::npos ? format("{}:{}", name, port)
+                                             : format("[{}]:{}", name, port);
 }
 
 absl::StatusOr<NewNode> ReadNewNode(std::string_view written) {
   const std::string lower = absl::AsciiStrToLower(ToAbsl(Trimmed(written)));
-  const std::string_view text = lower;
+  const std::vector<std::string> parts = absl::StrSplit(lower, ',');
+  const std::string_view text = parts.front();
   const absl::Status wrong = InvalidPlan(
       "invalid node `{}`: expected an id and a host name, such as 2=mail2.example.com", text);
   const size_t equals = text.find('=');
@@ -205,6 +269,13 @@ absl::StatusOr<NewNode> ReadNewNode(std::string_view written) {
                        host.find_first_of(" \t\r\n\"'@/\\=,;") == std::string::npos &&
                        (host.find(':') == std::string_view::npos || IsIpAddress(new_node.host));
   if (!is_host || !IsOwnPort(new_node.port)) return wrong;
+  for (size_t i = 1; i < parts.size(); ++i) {
+    if (ReadNodeAttribute(parts[i], new_node)) continue;
+    return InvalidPlan(
+        "invalid `{}` after {}: expected peer=HOST[:PORT], source=IP, or listen=, acme=, api= or "
+        "console= with IP:PORT",
+        parts[i], new_node.host);
+  }
   return new_node;
 }
 
@@ -287,7 +358,9 @@ absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const NewNode
                                          const std::vector<NewNode>& members,
                                          const std::string& directory) {
   HOLDFAST_ASSIGN_OR_RETURN(config::NodeConfig node, ParseMemberFile(pattern));
+  if (fresh.inherited) HOLDFAST_RETURN_IF_ERROR(InheritServices(*fresh.inherited, node));
   const std::vector<std::string> left_out = ForgetTheMachine(node);
+  HOLDFAST_RETURN_IF_ERROR(SetServiceAddresses(fresh, node));
   if (node.store_only()) {
     return InvalidPlan(
         "this node is store-only, so its files do not suit a new node; use a node that accepts "
@@ -306,8 +379,9 @@ absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const NewNode
   }
   node.set_node_id(fresh.node_id);
   if (IsIpAddress(fresh.host)) {
-    return InvalidPlan("node {} needs a DNS name, not the IP address {}", fresh.node_id,
-                       fresh.host);
+    return InvalidPlan(
+        "node {} needs a DNS name, not the IP address {}; give that as NAME,peer=ADDRESS",
+        fresh.node_id, fresh.host);
   }
   SetNodeHostname(fresh.host, node);
   node.set_secrets_key_file(directory + "/secrets.key");

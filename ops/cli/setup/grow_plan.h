@@ -6,6 +6,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,14 +20,21 @@ namespace holdfast::cli {
 // A node and its cluster address.
 struct NewNode {
   uint64_t node_id = 0;
-  std::string host;
+  std::string host;  // Its public name.
   std::string port = "7026";
   bool store_only = false;
+  std::string peer = {};  // The host of its cluster address, if that is not `host`.
+  std::vector<std::string> sources = {};
+  // Its own address for "listen", "acme", "api" or "console".
+  std::map<std::string, std::string> service_addresses = {};
+  // Services, and the hostname that goes with them, instead of those in a member's node file.
+  std::optional<std::string> inherited = {};
 
   std::string address() const;  // "mail2.example.com:7026".
 };
 
-// "2=mail2.example.com", "2=mail2.example.com:7126", "2=[2001:db8::2]:7126".
+// "2=mail2.example.com", "2=mail2.example.com:7126", "2=[2001:db8::2]:7126". Attributes may follow:
+// ",peer=10.0.0.2", ",source=192.0.2.2", ",acme=127.0.0.1:8080".
 absl::StatusOr<NewNode> ReadNewNode(std::string_view text);
 
 // Checks that the new ids are unique, and that the total is odd, because four nodes tolerate no

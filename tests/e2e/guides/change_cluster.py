@@ -127,7 +127,8 @@ def only_force_prunes_everything(site):
         expect("--force" in site.apply(text, "--prune", code=1)["problems"][0], text)
     expect_equal(site.export(), before, "the cluster")
     site.converge("policy {}", "--prune", "--force")
-    expect_equal(re.findall(r"^\w+", site.export(), re.M), ["policy", "members", "complete"], "what is left")
+    expect_equal(re.findall(r"^\w+", site.export(), re.M), ["policy", "members", "services", "complete"],
+                 "what is left")
 
 
 def the_playbook_changes_nothing_the_second_time(site):

@@ -51,7 +51,8 @@ class Site:
     def __init__(self, stack: contextlib.ExitStack):
         guide_site.make_room()
         self.links = stack.enter_context(netns.Links())
-        stack.enter_context(dns_responder.Responder({}, netns.HUB, 53))  # gRPC waits for AAAA records.
+        self.zone: dict[str, dns_responder.Answer] = {}
+        stack.enter_context(dns_responder.Responder(self.zone, netns.HUB, 53))  # gRPC waits for AAAA records.
         self.home = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/tmp")))
         self.home.chmod(0o755)
         self.package = self.home / "it's a package.deb"

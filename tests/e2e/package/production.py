@@ -1,6 +1,7 @@
 """Runs the commands of "Production cluster" in docs/guides/install.md for each role, on clean Debian systems with
 systemd and sshd, and checks the result with curl, smtplib and dkimpy. It adds only Pebble's --acme-directory.
-The job "Self-repair" then wipes, damages and rolls back each node of a smarthost under load.
+The job "Self-repair" then wipes, damages and rolls back each node of a smarthost under load. The job "Behind NAT"
+follows docs/guides/change-cluster.md; it comes last, because it changes the network.
 
 The systems have no apt source, so the package's dependencies are part of their image. It needs root.
 """
@@ -190,7 +191,57 @@ class Job:
         return f"{len(kills)} runs with SIGKILL"
 
 
+class BehindNat(Job):
+    def desk(self, command: str) -> str:
+        return self.site.run("workstation", command, noted=True)
+
+    def three_nodes_are_installed(self) -> str:
+        self.site.move_behind_nat()
+        for name in NUMBERS:
+            self.site.boot(name, with_package=name in ("relay1", "workstation"))
+        [grow] = re.findall(r"^holdfast cluster grow .*", GUIDE.with_name("change-cluster.md").read_text(), re.M)
+        for machine, command in commands_of(self.site, "Smarthost", "Add the other nodes"):
+            if "cluster grow" in command:
+                # This DNS has no signed root.
+                self.site.run(machine, """echo 'resolver { trust_anchor_file: "off" }' """
+                              ">> /etc/holdfast/node.textproto", noted=True)
+                command = grow
+            self.site.run(machine, command, noted=True)
+        return "with private peer addresses"
+
+    def each_change_is_one_edit(self) -> None:
+        self.desk("holdfast context use prod && holdfast export > cluster.textproto && echo 'a password' > password")
+        self.site.rename("relay3.example.com", "mx3.example.com")
+        for edit, options in (
+                ('/^policy {/a trusted_networks: "10.1.0.0/16"', ""),
+                ("s/:7443/:8443/", " --adopt"),
+                ('s/hostname: "relay3/hostname: "mx3.example.com" renamed_from: "relay3/', " --ca ca"),
+                ('1i users { name: "crm" password { file: "password" } senders: "@example.com" }', "")):
+            self.desk(f"sed -i '{edit}' cluster.textproto")
+            expect(" made" in self.desk(f"holdfast apply cluster.textproto{options}"), f"no change by {edit}")
+
+    def the_same_host_is_replaced_twice(self) -> None:
+        for _ in range(2):
+            self.site.note("(relay1 is destroyed; a clean machine gets its name and address.)\n")
+            self.site.boot("relay1")
+            for _, command in commands_of(self.site, "Replace a lost node")[:2]:
+                self.desk(command)
+            self.site.run("workstation", ": </dev/tcp/relay1.example.com/8443")
+
+    def there_is_no_warning_and_no_difference(self) -> None:
+        def problems() -> str:
+            return self.site.run("workstation", "holdfast doctor --problems || :")
+        wait_until(lambda: " 0 failures, 0 warnings" in problems(), SECONDS, problems, poll=5)
+        for command in ("cluster status", "doctor", "apply cluster.textproto --dry-run"):
+            self.desk(f"holdfast {command}")
+
+
 def run_steps(counter: cases.Cases, site: Site, role: str) -> bool:
+    if role == "Behind NAT":
+        nat = BehindNat(site, "Smarthost")
+        return all(counter.run(f"{role}: {step.__name__.replace('_', ' ')}", step) for step in (
+            nat.three_nodes_are_installed, nat.each_change_is_one_edit, nat.the_same_host_is_replaced_twice,
+            nat.there_is_no_warning_and_no_difference))
     if role == "Self-repair":
         job = Job(site, "Smarthost")
         return (counter.run(f"{role}: three nodes are installed", job.three_nodes_are_installed)
@@ -239,7 +290,7 @@ def main() -> int:
     counter = cases.Cases()
     with tempfile.TemporaryDirectory(prefix="holdfast-") as folder, contextlib.ExitStack() as stack:
         site = Site(stack, pathlib.Path(folder), options.system, options.package)
-        for role in (*COMMANDS_MAX, "One node", "Self-repair"):
+        for role in (*COMMANDS_MAX, "One node", "Self-repair", "Behind NAT"):
             if options.only.lower() in role.lower() and not run_job(counter, site, role, options.out) and options.keep:
                 break
         print(f"The transcripts are in {options.out}", flush=True)

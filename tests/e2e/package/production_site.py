@@ -59,6 +59,29 @@ class Site:
         self.transcript = folder / "transcript"
         stack.callback(self.destroy)
 
+    def move_behind_nat(self) -> None:
+        """Gives the nodes only private addresses, with 1:1 NAT and a peer port that is closed on the public side."""
+        must("ip", "addr", "add", "10.0.0.1/24", "dev", "hub")
+        pathlib.Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
+        inward, outward = "", ""
+        for public in NODES.values():
+            number = int(public.rpartition(".")[2])
+            for command in ("addr flush dev eth0", f"addr add 10.0.0.{number}/24 dev eth0",
+                            "route replace default via 10.0.0.1"):
+                must(*self._links.host(number).enter, "ip", *command.split())
+            must("ip", "addr", "add", f"{public}/32", "dev", "hub")
+            inward += f"ip daddr {public} tcp dport != 7026 dnat to 10.0.0.{number};"
+            outward += f"ip saddr 10.0.0.{number} ct status dnat snat to {public};"
+        must(*self._links.host(NUMBERS["workstation"]).enter, "ip", "route", "add", "unreachable", "10.0.0.0/24")
+        must("nft", "-f", "-", input="table ip nat {\n" + "".join(
+            f"chain {hook} {{ type nat hook {hook} priority 0; {rules} }}\n"
+            for hook, rules in (("prerouting", inward), ("output", inward), ("postrouting", outward))) + "}\n")
+
+    def rename(self, old: str, new: str) -> None:
+        """In DNS. The old name keeps its address."""
+        self.zone[new] = self.zone[old]
+        self.zone[ipaddress.ip_address(NODES[old]).reverse_pointer] = Answer(((PTR, new),))
+
     def destroy(self) -> None:
         while self.machines:
             self.machines.popitem()[1].destroy()

@@ -29,7 +29,7 @@ from fleet import host
 # Not read from the .proto files, so that opening a method to viewers takes a change here too.
 FOR_VIEWERS = set("""Status ClusterStatus ClusterChecksums DestinationList QueueSummary QueueList QueueShow PolicyCheck
 PolicyDiff PolicyShow PolicyHistory AuditList DkimList ExplainRecipient QueueWhy Trace Events HostedList HostedShow
-ExplainReply PauseList ActionList KeptList AcmeStatus ScrubStatus TlsList
+ExplainReply PauseList ActionList KeptList AcmeStatus ScrubStatus TlsList MemberList
 HostedExport KeptShow RedeliverList GetMailing ListMailings ListMailingFailures Look PoolList SuppressionList UserList
 Series BlockList RevocationList SessionLink SessionShow SessionLogin SessionLogout InvitationShow
 InvitationAccept""".split())

@@ -46,7 +46,7 @@ def package(site: Site) -> str:
 
 
 def repeat_after_kills(site: Site, command: str, says: str, on: int = 0) -> str:
-    for kills in range(12):
+    for kills in range(20):
         output = site.run(f"{command} --ssh-command {site.home}/killing-ssh", on, code=None)
         if "interrupted" not in output:
             break

@@ -1,0 +1,145 @@
+#include "node/admin/maintenance/member_duty.h"
+
+#include <memory>
+#include <utility>
+
+#include "base/utf8.h"
+#include "node/admin/maintenance/installed_program.h"
+#include "node/admin/maintenance/member_file.h"
+#include "node/admin/maintenance/member_records.h"
+#include "node/common/member_settings.h"
+#include "node/common/peer_reach.h"
+#include "node/config/config_reader.h"
+#include "node/config/listen_check.h"
+#include "node/replication/control/control_state.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr absl::Duration kReportTimeout = absl::Seconds(2);
+constexpr absl::Duration kReportRetry = absl::Seconds(5);
+constexpr absl::Duration kTrialRetry = absl::Seconds(20);
+
+std::string OwnNodeFile(const MaintenanceParts& parts) {
+  return parts.config_file.empty() ? "" : ReadConfigFile(parts.config_file).text;
+}
+
+class MemberDuty {
+ public:
+  MemberDuty(const MaintenanceParts& parts, TrialRestart restart)
+      : parts_(parts), restart_(std::move(restart)) {}
+
+  void Pass(const DutyPass& pass) {
+    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
+    if (restarting_ || !IsActive(*records)) return;
+    DescribeMember(parts_, &report_);
+    Follow(StoredSettingsOf(*records, parts_.self.value()));
+    if (restarting_) return;
+    Answer(MemberRecord<admin::MemberSetRequest>(*records, kCheckRecord));
+    if (!Publish(*records).ok()) pass.RunAgainIn(kReportRetry);
+  }
+
+ private:
+  // Until there are settings, only a replacement needs the reports, and that requires TLS.
+  bool IsActive(const RecordSnapshot& records) const {
+    const bool has_tls = parts_.settings.cluster && parts_.settings.cluster->tls;
+    return parts_.has_started && parts_.has_started() && !parts_.health.removed() &&
+           parts_.level.agreed() >= kMemberSettingsLevel &&
+           (has_tls || !records.All(kMemberKind).empty());
+  }
+
+  bool IsInEffect(const admin::MemberSettings& settings) const {
+    return MemberFieldsOf(WithMemberSettings(report_.file(), settings)) ==
+           MemberFieldsOf(report_.running());
+  }
+
+  absl::Status CheckOwn(const admin::MemberSettings& settings) const {
+    if (IsInEffect(settings)) return absl::OkStatus();
+    const auto next = ReadNodeConfig(WithMemberSettings(OwnNodeFile(parts_), settings));
+    if (!next.ok()) return absl::InvalidArgumentError(next.problems.front().text);
+    HOLDFAST_RETURN_IF_ERROR(CheckListenAddresses(next.settings, &parts_.settings));
+    return CheckSupervised();
+  }
+
+  absl::Status CheckOther(const admin::MemberSettings& settings) const {
+    const std::string& address = settings.peer_address();
+    if (address.empty() || address == parts_.room.AddressOf(NodeId(settings.node_id())))
+      return absl::OkStatus();
+    HOLDFAST_RETURN_IF_ERROR(parts_.room.CheckAddress(address));
+    return Annotate(ConnectToPeer(address).status(), "cannot connect to " + address);
+  }
+
+  void Answer(const admin::MemberSetRequest& check) {
+    if (check.settings().empty() || check.settings(0).revision() == report_.checked_revision())
+      return;
+    absl::Status status;
+    for (const admin::MemberSettings& one : check.settings()) {
+      status.Update(one.node_id() == parts_.self.value() ? CheckOwn(one) : CheckOther(one));
+    }
+    report_.set_checked_revision(check.settings(0).revision());
+    report_.set_check_error(MendUtf8(Message(status)));
+  }
+
+  void Conclude(uint64_t revision, const absl::Status& status) {
+    report_.set_revision(revision);
+    report_.set_error(MendUtf8(Message(status)));
+    report_.clear_waiting();
+  }
+
+  // After a crash, the records may be older than the saved settings for a moment.
+  void Follow(const admin::MemberSettings& wanted) {
+    const uint64_t revision = wanted.revision();
+    if (revision <= report_.revision()) return;
+    const admin::MemberFile saved = ReadMemberFile(parts_.settings.data_dir);
+    if (revision <= saved.settings().revision())
+      return Conclude(saved.settings().revision(), absl::OkStatus());
+    if (IsInEffect(wanted))
+      return Conclude(revision, SaveMemberSettings(parts_.settings.data_dir, wanted));
+    if (saved.tried_revision() == revision) {
+      return Conclude(revision,
+                      absl::AbortedError("it could not start with the change, and has returned to "
+                                         "its previous settings; see its log"));
+    }
+    if (parts_.clock.SinceBoot() < next_trial_) return;
+    if (const absl::Status valid = CheckOwn(wanted); !valid.ok()) return Conclude(revision, valid);
+    const absl::Status restarted = restart_(wanted);
+    restarting_ = restarted.ok();
+    report_.set_waiting(MendUtf8(Message(restarted)));
+    next_trial_ = parts_.clock.SinceBoot() + kTrialRetry;
+  }
+
+  absl::Status Publish(const RecordSnapshot& records) {
+    RecordEdit edit =
+        parts_.record_store.EditOf(kMemberKind, format("{}{}", kReportPrefix, parts_.self.value()));
+    edit.open = report_.SerializeAsString();
+    const RecordRow* const row = records.Find(edit.kind, edit.name);
+    if (row != nullptr && RecordStore::OpenPart(*row) == edit.open) return absl::OkStatus();
+    return parts_.record_store.Change({edit}, {"holdfastd", std::string(kUpkeepVerb), "", ""},
+                                      parts_.clock.Now() + kReportTimeout);
+  }
+
+  const MaintenanceParts& parts_;
+  const TrialRestart restart_;
+  admin::MemberReport report_;
+  absl::Duration next_trial_ = -absl::InfiniteDuration();
+  bool restarting_ = false;
+};
+
+}  // namespace
+
+void AddMemberDuty(const MaintenanceParts& parts, TrialRestart restart) {
+  parts.duties.Add({.name = "member_settings",
+                    .context = parts.member_context,
+                    .interval = absl::Seconds(1),
+                    .pass = std::bind_front(&MemberDuty::Pass, std::make_shared<MemberDuty>(
+                                                                   parts, std::move(restart)))});
+}
+
+void DescribeMember(const MaintenanceParts& parts, admin::MemberReport* report) {
+  report->set_node_id(parts.self.value());
+  report->set_store_only(parts.settings.store_only);
+  report->set_file(NodeFieldsText(MemberFieldsOf(OwnNodeFile(parts))));
+  report->set_running(NodeFieldsText(MemberFieldsOf(parts.config_text)));
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,25 @@
+// node/admin/maintenance/member_duty.h
+// The duty that makes this node follow its MemberSettings, and reports the result in a record
+// (docs/design/member-settings.md).
+// Threads: runs in `member_context`, and blocks there. Lifetime: the parts outlive that context's
+// last task.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "base/status.h"
+#include "node/admin/maintenance/maintenance_service.h"
+#include "proto/members.pb.h"
+
+namespace holdfast::node {
+
+// Restarts the node with these settings as a trial. An error says why that must wait.
+using TrialRestart = std::function<absl::Status(const admin::MemberSettings&)>;
+
+void AddMemberDuty(const MaintenanceParts& parts, TrialRestart restart);
+
+// Sets the fields of `report` that describe the node file and the running node.
+void DescribeMember(const MaintenanceParts& parts, admin::MemberReport* report);
+
+}  // namespace holdfast::node

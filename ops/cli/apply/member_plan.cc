@@ -1,0 +1,284 @@
+#include "ops/cli/apply/member_plan.h"
+
+#include <fmt/ranges.h>
+#include <google/protobuf/text_format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "base/text.h"
+#include "node/common/member_settings.h"
+#include "raft/transport/peer_address.h"
+
+namespace holdfast::cli {
+namespace {
+
+std::string ServicesIn(const std::string& text) {
+  return node::NodeFieldsText(node::ServiceFieldsOf(text));
+}
+
+std::string ServicesText(const config::Services& services) {
+  std::string text;
+  google::protobuf::TextFormat::PrintToString(services, &text);
+  return ServicesIn(text);
+}
+
+config::Services ServicesFrom(const std::string& text) {
+  config::Services services;
+  (void)google::protobuf::TextFormat::ParseFromString(ServicesIn(text), &services);  // It is valid.
+  return services;
+}
+
+std::set<std::string> DifferingServices(const std::string& first, const std::string& second) {
+  node::NodeFields differing;
+  std::ranges::set_symmetric_difference(node::ServiceFieldsOf(first), node::ServiceFieldsOf(second),
+                                        std::inserter(differing, differing.end()));
+  std::set<std::string> names;
+  for (const auto& [name, lines] : differing) names.insert(name);
+  return names;
+}
+
+// One line for each listener, and for each other field.
+std::set<std::string> ServiceItems(const std::string& text) {
+  std::set<std::string> items;
+  for (const auto& [name, lines] : node::ServiceFieldsOf(text)) {
+    const config::Services field = ServicesFrom(lines);
+    if (field.listeners().empty()) items.insert(field.ShortDebugString());
+    for (const config::Listener& one : field.listeners())
+      items.insert(format("listeners {{ {} }}", one.ShortDebugString()));
+  }
+  return items;
+}
+
+void AddItemsOnlyIn(const std::string& text, const std::string& other, const char* sign,
+                    admin::ApplyChange& change) {
+  const std::set<std::string> others = ServiceItems(other);
+  for (const std::string& item : ServiceItems(text)) {
+    if (!others.contains(item)) change.add_details(sign + item);
+  }
+}
+
+raft::HostAndPort PeerParts(const std::string& address, uint16_t port = 0) {
+  return raft::ReadHostAndPort(address, port).value_or(raft::HostAndPort());
+}
+
+class MemberPlanner {
+ public:
+  MemberPlanner(const ClusterFile& file, const ClusterState& state, bool adopt, bool force)
+      : file_(file), state_(state), adopt_(adopt), force_(force) {}
+
+  MemberPlan Plan() {
+    const config::ClusterFile& want = file_.content();
+    for (const admin::ClusterNode& member : state_.cluster.nodes()) PlanMember(member);
+    CheckUnmatched();
+    const std::string services = ServicesText(want.services());
+    if (want.has_services() &&
+        (state_.members.has_services() ? services != state_.members.services()
+                                       : sets_services_ || adopt_)) {
+      CheckServices(want.services());
+      plan_.services = services;
+    }
+    if (state_.cluster.feature_level() < node::kMemberSettingsLevel &&
+        (want.has_services() || !plan_.steps.empty())) {
+      Problem(want, want.has_services() ? "services" : "members",
+              "this needs feature level 5: holdfast cluster raise-level");
+    }
+    return plan_;
+  }
+
+ private:
+  void Problem(const google::protobuf::Message& entry, const std::string& field, std::string text) {
+    plan_.problems.push_back(file_.At(entry, field, std::move(text)));
+  }
+
+  // Members that share a host name match their entries in order.
+  const config::MemberEntry* TakeEntry(const std::string& name) {
+    for (const config::MemberEntry& entry : file_.content().members()) {
+      const bool matches =
+          entry.hostname() == name || (entry.renamed_from() == name && !IsMember(entry.hostname()));
+      if (matches && taken_.insert(&entry).second) return &entry;
+    }
+    return nullptr;
+  }
+
+  bool IsMember(const std::string& name) const {
+    return std::ranges::count(state_.cluster.nodes(), name, MemberHostname) > 0;
+  }
+
+  void CheckUnmatched() {
+    for (const config::MemberEntry& entry : file_.content().members()) {
+      if (entry.renamed_from().empty() || taken_.contains(&entry)) continue;
+      Problem(entry, "renamed_from",
+              format("`{}` is not a member, or one of the two names is given twice",
+                     entry.renamed_from()));
+    }
+  }
+
+  void CheckServices(const config::Services& services) {
+    if (!checked_.insert(&services).second) return;
+    const std::string text = ServicesText(services);
+    if (text.empty() && !force_)
+      Problem(services, "", "an empty block closes all ports; leave it out, or use --force");
+    for (const auto& problem :
+         node::ReadNodeConfig(text + "hostname: 'mx.example.com'", {.check_files = false})
+             .problems) {
+      Problem(services, "", problem.text);
+    }
+  }
+
+  void PlanServices(const config::Services& services, const admin::MemberReport& report,
+                    MemberStep& step) {
+    const std::string wanted = ServicesText(services);
+    const bool is_settled = report.revision() >= step.before.revision() && report.error().empty();
+    const bool differs = wanted != ServicesIn(report.running());
+    if (differs) CheckServices(services);
+    if (!differs && is_settled && !adopt_) return;
+    admin::MemberSettings next = step.after;
+    next.set_services(wanted);
+    if (adopt_)
+      next.set_adopted(node::MemberFieldsOf(next.adopted())["hostname"] +
+                       ServicesIn(report.file()));
+    const std::string effective = node::WithMemberSettings(report.file(), next);
+    for (const std::string& name : DifferingServices(effective, wanted)) {
+      plan_.overrides.push_back(format("{}: {}", step.change.name(), name));
+    }
+    const bool adopts = !DifferingServices(next.adopted(), step.before.adopted()).empty();
+    const bool restarts = !DifferingServices(effective, report.running()).empty();
+    const bool withdraws =
+        !is_settled && step.before.has_services() && step.before.services() != wanted;
+    if (!adopts && !restarts && !withdraws) return;
+    AddItemsOnlyIn(report.running(), effective, "- ", step.change);
+    AddItemsOnlyIn(effective, report.running(), "+ ", step.change);
+    if (adopts) step.change.add_details("the services in its node file are adopted");
+    if (withdraws) step.change.add_details("an unfinished change is withdrawn");
+    step.after = next;
+    step.restarts |= restarts;
+    sets_services_ = true;
+  }
+
+  static void PlanName(const config::MemberEntry& entry, const admin::MemberReport& report,
+                       MemberStep& step) {
+    step.after.set_hostname(entry.hostname());
+    step.after.set_adopted(node::MemberFieldsOf(report.file())["hostname"] +
+                           ServicesIn(step.after.adopted()));
+    step.change.add_details(format("hostname: {} -> {}", step.change.name(), entry.hostname()));
+    step.restarts = true;
+    step.certificate_hosts = {entry.hostname()};
+  }
+
+  void PlanPeerAddress(const config::MemberEntry& entry, const admin::ClusterNode& member,
+                       MemberStep& step) {
+    if (member.address().empty()) {
+      if (!entry.peer_address().empty())
+        Problem(entry, "peer_address",
+                "a single node gets it from `holdfast cluster grow --peer-address`");
+      return;
+    }
+    const raft::HostAndPort current =
+        PeerParts(PeerAddressOf(member, state_.cluster, state_.members));
+    raft::HostAndPort wanted = current;
+    if (wanted.host == entry.renamed_from()) wanted.host = entry.hostname();
+    if (!entry.peer_address().empty()) wanted = PeerParts(entry.peer_address(), current.port);
+    // The node that answers does not know the address with which it joined.
+    const bool is_assumed =
+        member.node_id() == state_.cluster.node_id() && step.before.peer_address().empty();
+    if (wanted == current && (!is_assumed || entry.peer_address().empty())) return;
+    step.after.set_peer_address(wanted.ToString());
+    step.change.add_details(
+        format("peer_address: {} -> {}", current.ToString(), wanted.ToString()));
+    step.certificate_hosts = {entry.hostname(), wanted.host};
+  }
+
+  static void PlanSources(const config::MemberEntry& entry, MemberStep& step) {
+    if (std::ranges::is_permutation(entry.source_addresses(), step.before.source_addresses()))
+      return;
+    *step.after.mutable_source_addresses() = entry.source_addresses();
+    step.change.add_details(format("source_addresses: [{}] -> [{}]",
+                                   fmt::join(step.before.source_addresses(), ", "),
+                                   fmt::join(entry.source_addresses(), ", ")));
+  }
+
+  void PlanMember(const admin::ClusterNode& member) {
+    const config::ClusterFile& want = file_.content();
+    const std::string name = MemberHostname(member);
+    const config::MemberEntry* const entry = TakeEntry(name);
+    const admin::MemberReport& report = node::ReportOfMember(state_.members, member.node_id());
+    MemberStep step;
+    step.before = node::SettingsOfMember(state_.members, member.node_id());
+    step.before.set_node_id(member.node_id());
+    step.after = step.before;
+    step.change.set_action("change");
+    step.change.set_kind("member");
+    step.change.set_name(name);
+    if (entry != nullptr) {
+      if (entry->hostname() != name) PlanName(*entry, report, step);
+      PlanPeerAddress(*entry, member, step);
+      PlanSources(*entry, step);
+    }
+    const bool has_own = entry != nullptr && entry->has_services();
+    if (has_own || (want.has_services() && !member.store_only() && !report.store_only())) {
+      if (report.node_id() == 0) {
+        plan_.unreported.push_back(name);
+      } else {
+        PlanServices(has_own ? entry->services() : want.services(), report, step);
+      }
+    }
+    if (step.restarts) step.change.add_details("restart");
+    if (step.change.details().empty()) return;
+    if (member.admin_port() == 0) step.certificate_hosts.clear();  // Peers check no names.
+    step.after.set_revision(std::max(step.before.revision(), report.revision()) + 1);
+    const std::string text = "change member " + name;
+    step.place = entry != nullptr ? file_.At(*entry, "", text) : file_.At(want, "services", text);
+    plan_.steps.push_back(std::move(step));
+  }
+
+  const ClusterFile& file_;
+  const ClusterState& state_;
+  const bool adopt_;
+  const bool force_;
+  std::set<const config::MemberEntry*> taken_;
+  std::set<const config::Services*> checked_;
+  bool sets_services_ = false;
+  MemberPlan plan_;
+};
+
+// Those of new nodes, or else those that most nodes have.
+std::string CommonServices(const ClusterState& state) {
+  if (state.members.has_services()) return state.members.services();
+  std::multiset<std::string> all;
+  for (const admin::ClusterNode& member : state.cluster.nodes()) {
+    const admin::MemberReport& report = node::ReportOfMember(state.members, member.node_id());
+    if (report.node_id() != 0 && !report.store_only()) all.insert(ServicesIn(report.running()));
+  }
+  if (all.empty()) return "";
+  return std::ranges::max(all, {}, [&all](const std::string& one) { return all.count(one); });
+}
+
+}  // namespace
+
+MemberPlan PlanMemberSettings(const ClusterFile& file, const ClusterState& state, bool adopt,
+                              bool force) {
+  return MemberPlanner(file, state, adopt, force).Plan();
+}
+
+void ExportMemberSettings(const ClusterState& state, config::ClusterFile* file) {
+  if (state.cluster.feature_level() < node::kMemberSettingsLevel) return;
+  const std::string common = CommonServices(state);
+  if (!common.empty()) *file->mutable_services() = ServicesFrom(common);
+  for (int i = 0; i < file->members_size(); ++i) {
+    config::MemberEntry& entry = *file->mutable_members(i);
+    const uint64_t id = state.cluster.nodes(i).node_id();
+    const admin::MemberSettings& settings = node::SettingsOfMember(state.members, id);
+    const admin::MemberReport& report = node::ReportOfMember(state.members, id);
+    if (!settings.peer_address().empty() &&
+        PeerParts(settings.peer_address()).host != entry.hostname())
+      entry.set_peer_address(settings.peer_address());
+    *entry.mutable_source_addresses() = settings.source_addresses();
+    if (report.node_id() != 0 &&
+        ServicesIn(report.running()) != (report.store_only() ? "" : common)) {
+      *entry.mutable_services() = ServicesFrom(report.running());
+    }
+  }
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,42 @@
+// ops/cli/apply/member_plan.h
+// The part of a cluster file that concerns each member: services, name and addresses.
+// Threads: pure.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "ops/cli/apply/cluster_file.h"
+#include "ops/cli/apply/cluster_state.h"
+#include "proto/apply.pb.h"
+#include "proto/members.pb.h"
+
+namespace holdfast::cli {
+
+struct MemberStep {
+  admin::MemberSettings before;
+  admin::MemberSettings after;
+  bool restarts = false;
+  // Hosts that its cluster certificate must have first, beginning with its public name.
+  std::vector<std::string> certificate_hosts;
+  admin::ApplyChange change;
+  node::ConfigProblem place;
+};
+
+struct MemberPlan {
+  std::vector<node::ConfigProblem> problems;
+  std::vector<MemberStep> steps;
+  std::optional<std::string> services;  // Those of new nodes, if they change.
+  std::vector<std::string> overrides;
+  std::vector<std::string> unreported;  // Members whose services are unknown.
+};
+
+// `adopt`: the present values in node files no longer override the cluster's.
+MemberPlan PlanMemberSettings(const ClusterFile& file, const ClusterState& state, bool adopt,
+                              bool force);
+
+// Completes `file`, whose `members` are those of `state` in the same order.
+void ExportMemberSettings(const ClusterState& state, config::ClusterFile* file);
+
+}  // namespace holdfast::cli

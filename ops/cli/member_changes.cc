@@ -1,0 +1,111 @@
+#include "ops/cli/member_changes.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <thread>
+
+#include "base/random.h"
+#include "base/text.h"
+#include "node/common/cluster_health.h"
+#include "node/common/member_settings.h"
+#include "ops/cli/remote/remote_node.h"
+#include "proto/members.grpc.pb.h"
+
+namespace holdfast::cli {
+namespace {
+
+constexpr std::chrono::milliseconds kMemberPoll(300);
+constexpr double kHealthyBeforeSeconds = 30;
+constexpr double kMemberCheckSeconds = 90;
+constexpr double kMemberRestartSeconds = 600;
+
+// Refreshes the membership in `state` until `missing` returns no text.
+absl::Status AwaitMembers(Session& session, double seconds, ClusterState& state,
+                          const std::function<std::string()>& missing) {
+  const CallDeadline until = SecondsFromNow(seconds);
+  while (true) {
+    session.RenewDefaultTimeout();
+    const bool answered =
+        session.Ask(&admin::Admin::Stub::ClusterStatus, {}, &state.cluster).ok() &&
+        session.Ask(&admin::Members::Stub::MemberList, {}, &state.members).ok();
+    const std::string text = answered ? missing() : "no node answers";
+    if (text.empty()) return absl::OkStatus();
+    if (!answered) session.Disconnect();
+    if (SecondsFromNow(0) >= until || (session.options().timeout_is_given && session.TimeIsUp()))
+      return absl::DeadlineExceededError(text);
+    std::this_thread::sleep_for(kMemberPoll);
+  }
+}
+
+absl::Status AwaitHealthyMembers(Session& session, double seconds) {
+  ClusterState state;
+  return Annotate(
+      AwaitMembers(session, seconds, state,
+                   [&state] { return node::ClusterProblem(state.cluster, /*spared=*/0); }),
+      "the cluster is degraded");
+}
+
+absl::Status SetMembers(Session& session, const admin::MemberSetRequest& request) {
+  session.RenewDefaultTimeout();
+  admin::MemberSetResponse response;
+  return FromGrpc(session.Ask(&admin::Members::Stub::MemberSet, request, &response));
+}
+
+}  // namespace
+
+absl::Status CheckMemberPlan(Session& session, const MemberPlan& plan) {
+  if (plan.steps.empty()) return absl::OkStatus();
+  if (std::ranges::any_of(plan.steps, &MemberStep::restarts)) {
+    HOLDFAST_RETURN_IF_ERROR(AwaitHealthyMembers(session, kHealthyBeforeSeconds));
+  }
+  const uint64_t revision = Random::FromKernel().Next() | 1;
+  admin::MemberSetRequest request;
+  request.set_check_only(true);
+  for (const MemberStep& step : plan.steps)
+    (*request.add_settings() = step.after).set_revision(revision);
+  HOLDFAST_RETURN_IF_ERROR(SetMembers(session, request));
+  ClusterState state;
+  std::vector<std::string> errors;
+  const auto unanswered = [&]() -> std::string {
+    errors.clear();
+    for (const admin::ClusterNode& one : state.cluster.nodes()) {
+      if (one.state() == admin::SILENT) continue;  // A new peer address may be the cure.
+      const admin::MemberReport& report = node::ReportOfMember(state.members, one.node_id());
+      if (report.checked_revision() != revision)
+        return MemberHostname(one) + " has not checked the change";
+      if (!report.check_error().empty())
+        errors.push_back(format("{}: {}", MemberHostname(one), report.check_error()));
+    }
+    return "";
+  };
+  HOLDFAST_RETURN_IF_ERROR(AwaitMembers(session, kMemberCheckSeconds, state, unanswered));
+  if (errors.empty()) return absl::OkStatus();
+  return absl::FailedPreconditionError(format("{}", fmt::join(errors, "; ")));
+}
+
+absl::Status ChangeMember(Session& session, const MemberStep& step, const RestartLease& lease,
+                          const std::string& reason) {
+  HOLDFAST_RETURN_IF_ERROR(lease.CheckHeld());
+  admin::MemberSetRequest request;
+  request.set_reason(reason);
+  (*request.add_settings() = step.after).set_token(lease.token());
+  HOLDFAST_RETURN_IF_ERROR(SetMembers(session, request));
+  if (!step.restarts) return absl::OkStatus();
+  ClusterState state;
+  admin::MemberReport report;
+  absl::Status status = AwaitMembers(session, kMemberRestartSeconds, state, [&]() -> std::string {
+    report = node::ReportOfMember(state.members, step.after.node_id());
+    if (report.revision() >= step.after.revision()) return "";
+    return "it has not restarted: " + (report.waiting().empty() ? "see its log" : report.waiting());
+  });
+  if (status.ok() && report.error().empty())
+    return AwaitHealthyMembers(session, kMemberRestartSeconds);
+  status.Update(absl::AbortedError(report.error()));
+  (*request.mutable_settings(0) = step.before).set_revision(step.after.revision() + 1);
+  session.AllowSeconds(session.options().timeout_seconds);
+  if (SetMembers(session, request).ok()) return status;
+  return Annotate(status, "the change stays stored, and may still take effect");
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,23 @@
+// ops/cli/member_changes.h
+// Carries out a MemberPlan for `holdfast apply`. It needs to reach only one node, because the
+// others follow the cluster's records.
+// Threads: the command's own; the functions block.
+#pragma once
+
+#include <string>
+
+#include "ops/cli/apply/member_plan.h"
+#include "ops/cli/remote/restart_lease.h"
+#include "ops/cli/session.h"
+
+namespace holdfast::cli {
+
+// Has every node check the plan, and changes nothing. The error names each node that objects.
+absl::Status CheckMemberPlan(Session& session, const MemberPlan& plan);
+
+// Returns when the node has the settings and, after a restart, the cluster is healthy. If the node
+// refuses them, its previous ones are stored again.
+absl::Status ChangeMember(Session& session, const MemberStep& step, const RestartLease& lease,
+                          const std::string& reason);
+
+}  // namespace holdfast::cli

@@ -1,0 +1,70 @@
+#include "ops/cli/members.h"
+
+#include <absl/strings/match.h>
+#include <fmt/ranges.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+
+#include "base/text.h"
+#include "node/common/member_settings.h"
+#include "ops/cli/apply/cluster_state.h"
+#include "ops/cli/output/table_print.h"
+#include "proto/members.grpc.pb.h"
+
+namespace holdfast::cli {
+
+bool ReadMembers(Session& session, admin::ClusterStatusResponse* cluster,
+                 admin::MemberListResponse* members) {
+  if (!session.Call(&admin::Admin::Stub::ClusterStatus, {}, cluster)) return false;
+  const grpc::Status listed = session.Ask(&admin::Members::Stub::MemberList, {}, members);
+  if (!listed.ok() && listed.error_code() != grpc::StatusCode::UNIMPLEMENTED &&
+      cluster->feature_level() >= node::kMemberSettingsLevel) {
+    session.Fail("cannot read the members' settings: " + listed.error_message());
+    return false;
+  }
+  for (admin::ClusterNode& one : *cluster->mutable_nodes()) {
+    if (one.hostname().empty())
+      one.set_hostname(node::HostnameIn(node::ReportOfMember(*members, one.node_id()).running()));
+    if (one.hostname().empty())
+      one.set_hostname(node::SettingsOfMember(*members, one.node_id()).hostname());
+  }
+  return true;
+}
+
+bool NamesHost(const std::string& name, const std::string& hostname) {
+  return absl::EqualsIgnoreCase(name, hostname) || absl::EqualsIgnoreCase(name, hostname + ".") ||
+         absl::EqualsIgnoreCase(name, hostname.substr(0, hostname.find('.')));
+}
+
+std::string CheckNodeWord(const std::string& text) {
+  uint64_t id = 0;
+  const bool is_valid = CLI::detail::lexical_cast(text, id)
+                            ? id != 0 && id <= UINT32_MAX
+                            : !text.empty() && !text.starts_with('-');
+  return is_valid ? "" : "expected a node's id or name";
+}
+
+bool FindNodeId(Session& session, const std::string& text, uint64_t* id) {
+  if (text.empty() || CLI::detail::lexical_cast(text, *id)) return true;
+  admin::ClusterStatusResponse cluster;
+  admin::MemberListResponse members;
+  if (!ReadMembers(session, &cluster, &members)) return false;
+  std::vector<uint64_t> found;
+  std::vector<std::string> all;
+  for (const admin::ClusterNode& one : cluster.nodes()) {
+    all.push_back(format("{}={}", one.node_id(), MemberHostname(one)));
+    if (NamesHost(text, MemberHostname(one)) &&
+        std::ranges::count(found, one.replaces_node_id()) == 0)
+      found.push_back(one.node_id());
+  }
+  if (found.size() != 1) {
+    throw CLI::ValidationError(
+        Shown(format("`{}` is the name of {}; the members are {}", text,
+                     found.empty() ? "no member" : "several members", fmt::join(all, ", "))));
+  }
+  *id = found.front();
+  return true;
+}
+
+}  // namespace holdfast::cli

@@ -1,0 +1,29 @@
+// ops/cli/members.h
+// Reads the members of a cluster, and finds one by its name.
+// Threads: the command's own.
+// Errors:  false means that the session has printed one.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "ops/cli/session.h"
+#include "proto/members.pb.h"
+
+namespace holdfast::cli {
+
+// Also fills in the host names of nodes that are silent. `members` stays empty with an older build.
+bool ReadMembers(Session& session, admin::ClusterStatusResponse* cluster,
+                 admin::MemberListResponse* members);
+
+// Whether `name` is this host name or its first label.
+bool NamesHost(const std::string& name, const std::string& hostname);
+
+// A CLI11 validator, which returns the error: refuses what can be neither an id nor a name.
+std::string CheckNodeWord(const std::string& text);
+
+// `text` is an id, or the name of one member; anything else is a usage error. A node that is about
+// to replace one of the same name does not count. An empty text leaves `id` as it is.
+bool FindNodeId(Session& session, const std::string& text, uint64_t* id);
+
+}  // namespace holdfast::cli
