@@ -107,13 +107,14 @@ class Load:
             self.taken.append(subject)
 
     def _offer(self, text: str) -> bool:
+        is_taken = False  # Also if a stopping node then answers QUIT with 421.
         try:
             with smtplib.SMTP(ADDRESSES["relay1"], 25, timeout=SECONDS, source_address=("192.0.2.50", 0)) as client:
                 client.sendmail("me@client.example", ["you@elsewhere.example"], text)
-            return True
+                is_taken = True
         except (OSError, smtplib.SMTPException) as error:
             self.troubles.append((time.monotonic(), repr(error)))
-            return False
+        return is_taken
 
     def stop(self) -> None:
         self._end.set()
