@@ -23,7 +23,6 @@
 #include "proto/accounts.grpc.pb.h"
 #include "proto/acme.grpc.pb.h"
 #include "proto/dkim.grpc.pb.h"
-#include "proto/maintenance.grpc.pb.h"
 #include "proto/members.grpc.pb.h"
 #include "proto/secrets.grpc.pb.h"
 #include "proto/users.grpc.pb.h"
@@ -85,22 +84,6 @@ absl::StatusOr<std::string> ReadReferencedSecret(const std::filesystem::path& cl
   return absl::NotFoundError(file.problems.front().ToString(path));
 }
 
-// The lease calls from its own thread too, so each call has a copy of the connected session.
-RestartLease::Send LockCallsOf(const Session& session) {
-  return [session](const auto& request) -> absl::StatusOr<admin::RestartLockResponse> {
-    Session own = session;
-    own.RenewDefaultTimeout();
-    admin::RestartLockResponse response;
-    grpc::Status status = own.Ask(&admin::Maintenance::Stub::RestartLock, request, &response);
-    if (status.error_code() == grpc::StatusCode::UNAVAILABLE) {  // The run restarts that node too.
-      own.Disconnect();
-      status = own.Ask(&admin::Maintenance::Stub::RestartLock, request, &response);
-    }
-    HOLDFAST_RETURN_IF_ERROR(Annotate(FromGrpc(status), "cannot take the restart lock"));
-    return response;
-  };
-}
-
 struct ApplyArguments {
   std::string file;
   bool dry_run = false;
@@ -145,8 +128,9 @@ class ApplyRun {
         !ReadMembers(session_, &state.cluster, &state.members) || !ComparePolicy(file, &diff))
       return false;
     ApplyPlan plan = PlanApply(file, state, diff, arguments_.options);
-    const MemberPlan members =
+    MemberPlan members =
         PlanMemberSettings(file, state, arguments_.adopt, arguments_.options.force);
+    if (!arguments_.options.force) CheckPeerAddressesDiffer(state, members);
     plan.problems.insert(plan.problems.end(), members.problems.begin(), members.problems.end());
     if (!IsValid(plan.problems) || (!arguments_.dry_run && !PrepareMembers(members))) return false;
     for (const std::string& one : plan.omitted) report_.add_omitted(one);
@@ -339,7 +323,8 @@ void AddClusterApply(CLI::App& app, Session& session) {
       "--set-secrets", options.set_secrets,
       "also set the passwords and secrets of existing objects, which cannot be compared");
   verb->add_flag("--force", options.force,
-                 "accept an empty or incomplete file, an empty policy, and the removal of signing "
+                 "accept an empty or incomplete file, an empty policy, a shared peer address, and "
+                 "the removal of signing "
                  "DKIM keys or of the last operator");
   verb->add_flag("--adopt", arguments->adopt,
                  "let the file's services replace those that are now in the node files");
@@ -372,7 +357,7 @@ void AddClusterExport(CLI::App& app, Session& session) {
   CLI::App* const verb =
       app.add_subcommand("export", "Print the cluster file for `holdfast apply`");
   verb->footer(
-      "It has no passwords, keys or tables; `holdfast backup` saves those.\n"
+      "It has no passwords, keys, webhook URLs or tables; `holdfast backup` saves those.\n"
       "Examples:\n  holdfast export > cluster.textproto");
   session.OnRun(verb, [&session] {
     ClusterState state;

@@ -9,7 +9,9 @@
 #include "base/text.h"
 #include "node/common/cluster_health.h"
 #include "node/common/member_settings.h"
+#include "node/common/peer_reach.h"
 #include "ops/cli/remote/remote_node.h"
+#include "proto/maintenance.grpc.pb.h"
 #include "proto/members.grpc.pb.h"
 
 namespace holdfast::cli {
@@ -53,6 +55,44 @@ absl::Status SetMembers(Session& session, const admin::MemberSetRequest& request
 }
 
 }  // namespace
+
+// The lease calls from its own thread too, so each call has a copy of the connected session.
+RestartLease::Send LockCallsOf(const Session& session) {
+  return [session](const auto& request) -> absl::StatusOr<admin::RestartLockResponse> {
+    Session own = session;
+    own.RenewDefaultTimeout();
+    admin::RestartLockResponse response;
+    grpc::Status status = own.Ask(&admin::Maintenance::Stub::RestartLock, request, &response);
+    if (status.error_code() == grpc::StatusCode::UNAVAILABLE) {  // The run restarts that node too.
+      own.Disconnect();
+      status = own.Ask(&admin::Maintenance::Stub::RestartLock, request, &response);
+    }
+    HOLDFAST_RETURN_IF_ERROR(Annotate(FromGrpc(status), "cannot take the restart lock"));
+    return response;
+  };
+}
+
+void CheckPeerAddressesDiffer(const ClusterState& state, MemberPlan& plan) {
+  const auto resolve = [](const std::string& address) {
+    return node::ResolvePeer(address).value_or(std::vector{address});
+  };
+  for (const MemberStep& step : plan.steps) {
+    if (step.after.peer_address() == step.before.peer_address()) continue;
+    const std::vector<std::string> own = resolve(step.after.peer_address());
+    for (const admin::ClusterNode& other : state.cluster.nodes()) {
+      if (other.node_id() == step.after.node_id()) continue;
+      std::string address = PeerAddressOf(other, state.cluster, state.members);
+      for (const MemberStep& one : plan.steps) {
+        if (one.after.node_id() == other.node_id() && !one.after.peer_address().empty())
+          address = one.after.peer_address();
+      }
+      if (std::ranges::find_first_of(own, resolve(address)) == own.end()) continue;
+      plan.problems.emplace_back(step.place).text =
+          format("{} is the peer address of {}; correct it, or use --force",
+                 step.after.peer_address(), MemberHostname(other));
+    }
+  }
+}
 
 absl::Status CheckMemberPlan(Session& session, const MemberPlan& plan) {
   if (plan.steps.empty()) return absl::OkStatus();

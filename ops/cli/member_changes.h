@@ -1,6 +1,6 @@
 // ops/cli/member_changes.h
-// Carries out a MemberPlan for `holdfast apply`. It needs to reach only one node, because the
-// others follow the cluster's records.
+// Carries out a MemberPlan for `holdfast apply` and `setup`. It needs to reach only one node,
+// because the others follow the cluster's records.
 // Threads: the command's own; the functions block.
 #pragma once
 
@@ -11,6 +11,13 @@
 #include "ops/cli/session.h"
 
 namespace holdfast::cli {
+
+// For a RestartLease that survives a restart of the connected node.
+RestartLease::Send LockCallsOf(const Session& session);
+
+// Adds a problem for each new peer address that leads to another member, by this machine's DNS.
+// The nodes would accept it, because they only test that a connection opens.
+void CheckPeerAddressesDiffer(const ClusterState& state, MemberPlan& plan);
 
 // Has every node check the plan, and changes nothing. The error names each node that objects.
 absl::Status CheckMemberPlan(Session& session, const MemberPlan& plan);

@@ -29,10 +29,10 @@
 #include "ops/cli/setup/grow_plan.h"
 #include "ops/cli/setup/secrets_key.h"
 #include "ops/cli/setup/setup_plan.h"
+#include "ops/cli/setup_member.h"
 #include "ops/cli/setup_restore.h"
 #include "ops/cli/setup_services.h"
 #include "ops/cli/setup_steps.h"
-#include "proto/members.grpc.pb.h"
 
 namespace holdfast::cli {
 namespace {
@@ -44,8 +44,8 @@ constexpr const char* kUser = "holdfast";
 constexpr mode_t kDirectoryMode = 0750;
 constexpr std::string_view kNodeFile = "node.textproto";
 constexpr std::string_view kApplyAdvice =
-    "Run `holdfast export > FILE`, change `policy` or `services` there, and run `holdfast apply "
-    "FILE --adopt`";
+    "While it runs at feature level 5, `setup` takes --trust, --next-hop, --listen and the service "
+    "options, without the others. See also `holdfast apply --help`";
 
 struct SetupRequest {
   SetupAnswers answers;
@@ -133,8 +133,9 @@ class Setup {
  public:
   Setup(Session& session, SetupRequest request)
       : session_(session),
-        steps_(session),
+        steps_(session, request.dry_run),
         request_(std::move(request)),
+        member_(steps_),
         services_(steps_, request_.services),
         restore_(steps_, request_.backup, request_.secrets_key) {}
 
@@ -148,9 +149,11 @@ class Setup {
     if (!restore_.Prepare()) return;
     const SetupAnswers given = request_.answers;
     const bool written = request_.bundle.empty() ? WriteFiles() : Unpack();
-    std::string node_file;
-    if (!written || !session_.ReadFile(request_.config(), &node_file)) return;
-    const absl::StatusOr<NodeFacts> facts = FactsOf(node_file);
+    std::string node_file = node_.text;
+    if (!written || (node_file.empty() && !session_.ReadFile(request_.config(), &node_file)))
+      return;
+    const std::string in_effect = member_.InEffect(node_file);
+    const absl::StatusOr<NodeFacts> facts = FactsOf(in_effect);
     if (!session_.Check(facts.status())) return;
     if (!restore_.InstallKeys(SecretsKeyFileOf(node_file))) return;
     if (facts->socket.starts_with('/')) session_.options().socket = facts->socket;
@@ -172,21 +175,29 @@ class Setup {
     }
     const bool regenerated = was_running && node_.differs && !node_.edited();
     const ServiceOptions& services = services_.options();
-    if (regenerated || services.concern_node_file()) SayOtherNodes(facts->node_id);
+    if (request_.dry_run && node_file != node_.existing && services.concern_node_file())
+      steps_.BeginChange("Node", "restart");
+    if (regenerated || services_changed_ || services.concern_node_file())
+      SayOtherNodes(facts->node_id);
     // The backup's policy replaces the generated one.
     if ((restore_.empty() ? UpdateClusterPolicy() : restore_.Restore()) &&
         (!is_backup || AddBackupDomains(steps_, all, given)) &&
-        services_.Enable(request_.config())) {
+        services_.Enable(request_.config(), in_effect) && !request_.dry_run) {
       RunTests(*facts);
       if (!services.empty()) steps_.Say("Next", "`holdfast doctor` checks DNS and all nodes");
     }
     if (regenerated && !services.concern_node_file()) {
-      steps_.Say("Node file", "Not in effect yet. Run `holdfast node restart`.", /*ok=*/false);
+      steps_.Say("Node file",
+                 request_.dry_run ? "would need `holdfast node restart`"
+                                  : "Not in effect yet. Run `holdfast node restart`.",
+                 /*ok=*/false);
     }
   }
 
   // For a node that was not started.
   void SayWhatRemains(const SetupAnswers& all, bool is_backup) {
+    if (request_.dry_run)
+      return steps_.Say("Next", "further steps cannot be checked, because no node is ready");
     constexpr const char* kAgain = "Not in effect yet. When the node runs, run this command again.";
     if (is_backup && all.hosted_domains && !policy_.text.empty()) {
       steps_.Say("Domain",
@@ -286,6 +297,8 @@ class Setup {
     const bool node_runs = FindRunningNode(session_, node_.existing);
     if (node_runs && !restore_.CheckRunningNode()) return false;
     if (!services_.Prepare(node_runs)) return false;
+    if (node_runs) member_.Read(node_.existing);
+    if (restore_.empty() && member_.Handles(given)) return ChangeInCluster();
     // Recorded only where it opens port 25, because a changed node file means a restart.
     SetupAnswers known = answers;
     Recall(node_.existing, known);
@@ -319,10 +332,19 @@ class Setup {
                  key));
       return false;
     }
+    if (!FileExists(key)) steps_.BeginChange("Settings", "create " + key);
+    if (request_.dry_run) return Write(policy_) && Write(node_);
     // The node file is written last: its presence means that the set is complete.
     return session_.Check(MakeNodeDirectory(answers.directory)) && restore_.InstallKeys(key) &&
            (FileExists(key) || session_.Check(CreateSecretsKey(key))) && Write(policy_) &&
            Write(node_);
+  }
+
+  bool ChangeInCluster() {
+    const std::string before = member_.InEffect(node_.existing);
+    if (!member_.Change(request_.answers, services_)) return false;
+    services_changed_ = member_.InEffect(node_.existing) != before;
+    return true;
   }
 
   // A node from a bundle does not know the options of the first node.
@@ -338,11 +360,8 @@ class Setup {
 
   // An edit would make the outdated services of the node file override those of the cluster.
   bool OwnsServices() {
-    admin::MemberListResponse members;
-    if (node_.existing.empty() ||
-        node::ServiceFieldsOf(node_.text) == node::ServiceFieldsOf(node_.existing) ||
-        !session_.Ask(&admin::Members::Stub::MemberList, {}, &members).ok() ||
-        !node::SettingsOfMember(members, NodeIdOf(node_.existing)).has_services())
+    if (!member_.has_services() ||
+        node::ServiceFieldsOf(node_.text) == node::ServiceFieldsOf(node_.existing))
       return true;
     session_.Fail(
         format("nothing was changed, because this node has its services from the cluster. {}",
@@ -418,7 +437,7 @@ class Setup {
       steps_.Say("Settings", format("{} was edited and is kept", file.path), /*ok=*/false);
     } else if (file.existing == file.text) {
       steps_.Say("Settings", format("{} is unchanged", file.path));
-    } else {
+    } else if (steps_.BeginChange("Settings", "write " + file.path)) {
       const NewFileOptions options{.replace = true, .keep_rights = true};
       if (!session_.Check(WriteNewFile(file.path, file.text, options))) return false;
       steps_.Say("Settings", format("{} written", file.path));
@@ -438,6 +457,7 @@ class Setup {
                                Shown(directory));
     }
     if (!session_.Check(CheckMayWrite(directory))) return false;
+    if (!FileExists(request_.config())) steps_.MarkChanged();
     if (!session_.Check(MakeNodeDirectory(directory)) || !session_.Check(UnpackBundle(*bundle))) {
       return false;
     }
@@ -480,7 +500,7 @@ class Setup {
     if (missing.empty() && !PolicyFileChanged()) return true;
     const std::string text = policy_.text + parts.marked;
     if (!ApplySetupPolicy(steps_, current, text, policy_.path)) return false;
-    NoteRemovedSettings(session_, current.policy_text(), text);
+    if (!request_.dry_run) NoteRemovedSettings(session_, current.policy_text(), text);
     return true;
   }
 
@@ -511,10 +531,12 @@ class Setup {
   Session& session_;
   Steps steps_;
   SetupRequest request_;
+  SetupMember member_;
   SetupServices services_;
   SetupRestore restore_;
   GeneratedFile node_;
   GeneratedFile policy_;
+  bool services_changed_ = false;  // Those that the cluster holds for this node.
 };
 
 void AddOptions(CLI::App* setup, SetupRequest& request) {
@@ -547,19 +569,20 @@ void AddOptions(CLI::App* setup, SetupRequest& request) {
   setup->add_option(
       "--bundle", request.bundle,
       "set up a further node from a bundle of `holdfast cluster grow` or `cluster replace`");
-  setup
-      ->add_flag("--dry-run", request.dry_run,
-                 "only check that the bundle's ports are free, and that its peers can be reached")
-      ->needs("--bundle");
+  setup->add_flag("--dry-run", request.dry_run,
+                  "only print what would change; with --bundle, check that its ports are free and "
+                  "that its peers can be reached");
   setup
       ->add_option("--wait", request.wait_seconds,
                    "also wait this long for a connection to its peer port")
       ->check(CLI::Range(0, 3600))
-      ->needs("--dry-run");
+      ->needs("--dry-run")
+      ->needs("--bundle");
   CLI::Option* const restore =
       setup->add_option("--restore", request.backup, "restore this backup into the new node")
           ->check(CLI::ExistingFile.description(""))
-          ->excludes("--bundle");
+          ->excludes("--bundle")
+          ->excludes("--dry-run");
   setup->add_option("--secrets-key", request.secrets_key, "the secrets.key of the backup's cluster")
       ->needs(restore);
 }
@@ -589,7 +612,8 @@ void AddSetup(CLI::App& app, Session& session) {
       throw CLI::ValidationError("--bundle",
                                  "a bundle has its own services; add others in a second run");
     }
-    if (request->dry_run) return CheckBundleHere(session, request->bundle, request->wait_seconds);
+    if (request->dry_run && !request->bundle.empty())
+      return CheckBundleHere(session, request->bundle, request->wait_seconds);
     // The node may have another working directory.
     std::string& directory = request->answers.directory;
     directory = std::filesystem::absolute(directory).lexically_normal().string();

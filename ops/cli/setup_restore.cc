@@ -93,6 +93,7 @@ bool SetupRestore::Restore() {
     steps_.Say("Restore", "done by an earlier run");
     return true;
   }
+  steps_.MarkChanged();
   admin::BackupRestoreResponse restored;
   if (!Send(/*dry_run=*/false, &restored)) return false;
   steps_.Say("Restore", format("the backup of {} is in effect", TimeText(backup_.made())));

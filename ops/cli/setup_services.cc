@@ -15,6 +15,7 @@
 #include "ops/cli/commands.h"
 #include "ops/cli/member_files.h"
 #include "ops/cli/output/table_print.h"
+#include "ops/cli/setup/certificates.h"
 #include "proto/acme.grpc.pb.h"
 #include "proto/dkim.grpc.pb.h"
 #include "proto/tls.grpc.pb.h"
@@ -98,16 +99,17 @@ bool SetupServices::Prepare(bool node_runs) {
 // A call that fails here fails again in Enable(), which reports it.
 absl::Status SetupServices::CheckCluster() {
   admin::AcmeStatusResponse acme;
-  admin::TlsListResponse stored;
   admin::ClusterStatusResponse cluster;
   admin::PolicyShowResponse policy;
   if (node_ran_) {
     session_.Ask(&admin::Acme::Stub::AcmeStatus, admin::AcmeStatusRequest(), &acme);
-    session_.Ask(&admin::Tls::Stub::TlsList, admin::TlsListRequest(), &stored);
+    session_.Ask(&admin::Tls::Stub::TlsList, admin::TlsListRequest(), &stored_);
     session_.Ask(&admin::Admin::Stub::ClusterStatus, admin::ClusterStatusRequest(), &cluster);
     session_.Ask(&admin::Admin::Stub::PolicyShow, admin::PolicyShowRequest(), &policy);
   }
-  stored_certificates_ = acme.enabled() || !stored.certificates().empty();
+  stored_certificates_ = acme.enabled() || !stored_.certificates().empty();
+  for (const admin::ClusterNode& one : cluster.nodes())
+    has_admin_port_ |= one.node_id() == cluster.node_id() && one.admin_port() != 0;
   if (options_.acme && !options_.accept_terms && !acme.enabled()) {
     return MakeStatus(
         absl::StatusCode::kInvalidArgument,
@@ -145,17 +147,17 @@ bool SetupServices::ExtendNodeFile(const std::string& existing, std::string& tex
                            Message(bound)));
 }
 
-bool SetupServices::Enable(const std::string& config) {
+bool SetupServices::Enable(const std::string& config, const std::string& text) {
   if (options_.empty()) return true;
-  std::string text;
-  if (!session_.ReadFile(config, &text)) return false;
   const node::NodeSettings node = node::ReadNodeConfig(text, {.check_files = false}).settings;
   if (!ImportCertificate() || !RestartIfChanged(config) || !ExtendPolicy()) return false;
-  SayPorts(node);
+  if (!steps_.dry_run()) SayPorts(node);
   // These do not depend on each other.
   bool ok = !options_.acme || EnableAcme(node.hostname);
   for (const std::string& domain : options_.dkim_domains) ok = AddDkimKey(domain) && ok;
   if (!options_.remote_admin) return ok;
+  if (!has_admin_port_) steps_.BeginChange("Administration", "open the admin port");
+  if (steps_.dry_run()) return ok;
   if (!EnableRemoteAdministration(session_, config)) return false;
   steps_.Say("Administration",
              format("on your own machine, run: holdfast context add NAME --ssh --host {} --ca ca",
@@ -179,16 +181,30 @@ bool SetupServices::RestartIfChanged(const std::string& config) {
         "not finished: {} has changed. Restart holdfastd, then run this command again", config));
     return false;
   }
+  if (!steps_.BeginChange("Node", "restart")) return true;
   if (!RestartThisNode(session_, "holdfastd", config)) return false;
   steps_.Say("Node", "restarted with the new node file");
   return true;
 }
 
+bool SetupServices::IsStored(const std::string& sha256) const {
+  return std::ranges::count(stored_.certificates(), sha256, &admin::TlsCertificate::sha256) > 0;
+}
+
 bool SetupServices::ImportCertificate() {
   if (certificate_.files().empty()) return true;
+  if (steps_.dry_run()) {
+    for (const admin::TlsImportRequest::File& file : certificate_.files()) {
+      const auto read = ReadCertificates(file.content(), absl::UnixEpoch());
+      if (read.ok() && IsStored(read->certificates(0).sha256())) return true;
+    }
+    steps_.BeginChange("Certificate", "be imported");
+    return true;
+  }
   certificate_.set_reason(kSetupReason);
   admin::TlsImportResponse response;
   if (!session_.Call(&admin::Tls::Stub::TlsImport, certificate_, &response)) return false;
+  if (!IsStored(response.certificate().sha256())) steps_.MarkChanged();
   steps_.Say("Certificate", format("{}: valid until {}; renew it with `holdfast tls import`",
                                    fmt::join(response.certificate().hosts(), ", "),
                                    TimeText(response.certificate().not_after())));
@@ -210,6 +226,7 @@ bool SetupServices::AddDkimKey(const std::string& domain) {
         signs);
     return true;
   }
+  if (!steps_.BeginChange("DKIM", "create a key for " + domain)) return true;
   admin::DkimAddRequest request;
   request.set_domain(domain);
   request.set_reason(kSetupReason);
@@ -241,6 +258,13 @@ bool SetupServices::EnableAcme(const std::string& hostname) {
   using Acme = admin::Acme::Stub;
   admin::AcmeStatusResponse status;
   if (!session_.Call(&Acme::AcmeStatus, admin::AcmeStatusRequest(), &status)) return false;
+  const auto is_new = [&status](const std::string& name) {
+    return AcmeNameOf(status, name).name().empty();
+  };
+  if (!status.enabled() || std::ranges::any_of(options_.shared_names, is_new) ||
+      (!options_.acme_directory.empty() && options_.acme_directory != status.directory()))
+    steps_.BeginChange("ACME", "order certificates");
+  if (steps_.dry_run()) return true;
   admin::AcmeEnableRequest request;
   request.set_accept_terms(options_.accept_terms);
   request.set_directory(options_.acme_directory);

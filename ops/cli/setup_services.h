@@ -34,12 +34,14 @@ class SetupServices {
   bool ExtendNodeFile(const std::string& existing, std::string& text);
 
   // Restarts the running node if its node file `config` is newer, and configures the cluster.
-  bool Enable(const std::string& config);
+  // `text` is that file with the services that the cluster holds.
+  bool Enable(const std::string& config, const std::string& text);
 
  private:
   bool Accept(const absl::Status& status);
   absl::Status CheckCluster();
   bool RestartIfChanged(const std::string& config);
+  bool IsStored(const std::string& sha256) const;
   bool ImportCertificate();
   bool AddDkimKey(const std::string& domain);
   bool ExtendPolicy();
@@ -50,8 +52,10 @@ class SetupServices {
   Session& session_;
   ServiceOptions options_;
   admin::TlsImportRequest certificate_;
+  admin::TlsListResponse stored_;
   std::string acme_authority_;
   bool node_ran_ = false;
+  bool has_admin_port_ = false;
   bool stored_certificates_ = false;
   std::string postmaster_;
 };

@@ -1,5 +1,6 @@
 #include "ops/cli/setup_steps.h"
 
+#include <absl/strings/str_split.h>
 #include <arpa/inet.h>
 #include <fmt/ranges.h>
 #include <sys/socket.h>
@@ -146,6 +147,18 @@ void Follow(Steps& steps, const std::string& id) {
   }
 }
 
+bool PreviewPolicy(Steps& steps, const std::string& text, std::string_view name) {
+  admin::PolicyDiffRequest request;
+  request.set_policy_text(text);
+  admin::PolicyDiffResponse response;
+  if (!steps.session().Call(&admin::Admin::Stub::PolicyDiff, request, &response)) return false;
+  for (const auto line : absl::StrSplit(response.diff(), '\n', absl::SkipEmpty()))
+    steps.Say("Policy", std::string(line));
+  for (const admin::PolicyProblem& problem : response.problems())
+    steps.session().Fail(format("{}:{}: {}", name, problem.line(), problem.text()));
+  return response.problems().empty();
+}
+
 }  // namespace
 
 void Steps::Say(std::string_view step, std::string_view what, bool ok) {
@@ -157,6 +170,12 @@ void Steps::Say(std::string_view step, std::string_view what, bool ok) {
   session_.out() << format("{:<20} {}\n", step == kOutboundStep ? "Outbound SMTP" : step,
                            Shown(what))
                  << std::flush;
+}
+
+bool Steps::BeginChange(std::string_view step, std::string_view action) {
+  MarkChanged();
+  if (dry_run_) Say(step, format("would {}", action));
+  return !dry_run_;
 }
 
 void Steps::End() {
@@ -213,7 +232,7 @@ bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts) 
   if (session.NodeAnswers()) return AwaitReady(steps, config, facts.node_id);
   const std::string text = node::ReadConfigFile(config).text;
   if (!HasTlsFiles(steps, config, facts)) return false;
-  if (!IsNodeFileRight(config)) {
+  if (!steps.dry_run() && !IsNodeFileRight(config)) {
     session.Fail("the node file has the error shown above");
     return false;
   }
@@ -226,10 +245,12 @@ bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts) 
     return false;
   }
   if (!CanStartNode(config)) {
+    if (steps.dry_run()) return false;
     steps.Say("Node", format("not started. Start it with: {} --config {}", NodeProgram(), config),
               /*ok=*/false);
     return false;
   }
+  if (!steps.BeginChange("Node", "start")) return false;
   if (const absl::Status started = RunProgram({"systemctl", "enable", "--now", "holdfastd"});
       !started.ok()) {
     const absl::Status bound =
@@ -243,6 +264,7 @@ bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts) 
 
 bool ApplySetupPolicy(Steps& steps, const admin::PolicyShowResponse& current,
                       const std::string& text, std::string_view name) {
+  if (!steps.BeginChange("Policy", "change")) return PreviewPolicy(steps, text, name);
   admin::PolicyApplyRequest request;
   request.set_policy_text(text);
   request.set_expected_version(current.version().version());
@@ -292,6 +314,9 @@ bool AddBackupDomains(Steps& steps, const SetupAnswers& answers, const SetupAnsw
       settings.set_profile(std::string(kSetupProfile));
       settings.set_contact(ContactOf(answers));
     }
+    if (settings.primary() != shown.state().settings().primary())
+      steps.BeginChange("Domain", format("send mail for {} to {}", domain, settings.primary()));
+    if (steps.dry_run()) continue;
     admin::HostedChangeResponse response;
     if (!session.Call(&Hosted::HostedAdd, request, &response)) return false;
     steps.Say("Domain", format("{} is hosted; mail goes to {}", domain,

@@ -18,16 +18,22 @@ inline constexpr std::string_view kOutboundStep = "Way out";
 
 class Steps {
  public:
-  explicit Steps(Session& session) : session_(session) {}
+  explicit Steps(Session& session, bool dry_run = false) : session_(session), dry_run_(dry_run) {}
 
   Session& session() { return session_; }
   // "Test mail            delivered in 1.2 s". `ok`: no action is needed. `step` is stable in JSON.
   void Say(std::string_view step, std::string_view what, bool ok = true);
+  bool dry_run() const { return dry_run_; }
+  // Precedes a change, and records it. In a dry run it says "would `action`" and returns false.
+  bool BeginChange(std::string_view step, std::string_view action);
+  // Only records one.
+  void MarkChanged() { report_.set_changed(true); }
   // Prints the JSON report, if that was requested.
   void End();
 
  private:
   Session& session_;
+  bool dry_run_;
   admin::SetupReport report_;
 };
 

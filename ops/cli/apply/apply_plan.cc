@@ -294,7 +294,11 @@ class Planner {
     }
   }
 
-  void PlanEntry(const config::WebhookEntry& have, const config::WebhookEntry& want, bool is_new) {
+  void PlanEntry(config::WebhookEntry have, const config::WebhookEntry& want, bool is_new) {
+    if (!want.has_url()) {
+      if (is_new) Problem(want, "url", "a new webhook needs a url");
+      have.clear_url();
+    }
     Details details = Differences(have, want);
     auto request = RequestFrom<admin::WebhookUpdateRequest>(want);
     CopyCommonFields(want, request.mutable_settings());

@@ -68,6 +68,21 @@ TEST_F(ApplyPlanTest, AnExportChangesNothing) {
   EXPECT_THAT(plan_.membership_commands, ElementsAre());
 }
 
+TEST_F(ApplyPlanTest, AWebhookUrlIsNotExported) {
+  EXPECT_THAT(Plan("webhooks { name: 'w' }"), HasSubstr("needs a url"));
+  Populate();
+  EXPECT_THAT(Exported(), testing::Not(HasSubstr("https://a.test")));
+  ASSERT_EQ(Plan("webhooks { name: 'w' basic_auth {} }"), "change webhook w;");
+  EXPECT_THAT(std::get<admin::WebhookUpdateRequest>(plan_.steps[0].request).fields(),
+              ElementsAre("user"));
+}
+
+TEST_F(ApplyPlanTest, AnInvalidListenerHasItsOwnLine) {
+  const ClusterFile file(
+      "services { listeners { address: '127.0.0.1:1' }\nlisteners { address: 'x' } }");
+  EXPECT_EQ(PlanMemberSettings(file, state_, true, false).problems.at(0).line, 2);
+}
+
 TEST_F(ApplyPlanTest, NoTruncatedFileRemovesAnything) {
   Populate();
   options_.prune = true;

@@ -161,7 +161,8 @@ node::ConfigProblem ClusterFile::At(const google::protobuf::Message& entry,
   return {place.line, place.column, std::move(text)};
 }
 
-std::string ClusterFileText(const config::ClusterFile& content, std::string_view policy) {
+std::string ClusterFileText(config::ClusterFile content, std::string_view policy) {
+  for (config::WebhookEntry& webhook : *content.mutable_webhooks()) webhook.clear_url();
   std::string text = "policy {\n";
   const std::vector<std::string> lines = absl::StrSplit(ToAbsl(Trimmed(policy)), '\n');
   for (const std::string& line : lines) text += line.empty() ? "\n" : format("  {}\n", line);

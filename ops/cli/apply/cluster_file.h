@@ -45,7 +45,7 @@ class ClusterFile {
   std::vector<node::ConfigProblem> problems_;
 };
 
-// `content` has no policy.
-std::string ClusterFileText(const config::ClusterFile& content, std::string_view policy);
+// `content` has no policy. Webhook URLs are left out, because any part of one may be a token.
+std::string ClusterFileText(config::ClusterFile content, std::string_view policy);
 
 }  // namespace holdfast::cli

@@ -229,7 +229,7 @@ class EntryChecks {
     Name(webhook, kPlainNameRule, PlainName);
     Check(webhook.secret());
     Check(webhook.basic_auth());
-    Expect(IsWebhookUrl(webhook.url(), webhook.allow_http()), webhook, "url",
+    Expect(!webhook.has_url() || IsWebhookUrl(webhook.url(), webhook.allow_http()), webhook, "url",
            "an https URL without credentials; see allow_http and basic_auth");
     if (webhook.format().empty()) webhook.set_format("standard");
     OneOf(webhook, "format", "standard, mailgun, listmonk");

@@ -1,5 +1,6 @@
 #include "ops/cli/apply/member_plan.h"
 
+#include <absl/strings/str_split.h>
 #include <fmt/ranges.h>
 #include <google/protobuf/text_format.h>
 
@@ -56,6 +57,17 @@ void AddItemsOnlyIn(const std::string& text, const std::string& other, const cha
   for (const std::string& item : ServiceItems(text)) {
     if (!others.contains(item)) change.add_details(sign + item);
   }
+}
+
+// The top-level field, and its index in a list, at a line of canonical text. Empty for no line.
+std::pair<std::string, int> FieldAtLine(const std::string& text, int number) {
+  std::pair<std::string, int> field;
+  for (const auto line : absl::StrSplit(text, '\n')) {
+    if (--number < 0) break;
+    const std::string name(line.substr(0, line.find_first_of(" :}")));
+    if (!name.empty()) field = {name, name == field.first ? field.second + 1 : 0};
+  }
+  return field;
 }
 
 raft::HostAndPort PeerParts(const std::string& address, uint16_t port = 0) {
@@ -122,7 +134,8 @@ class MemberPlanner {
     for (const auto& problem :
          node::ReadNodeConfig(text + "hostname: 'mx.example.com'", {.check_files = false})
              .problems) {
-      Problem(services, "", problem.text);
+      const auto [field, index] = FieldAtLine(text, problem.line);
+      plan_.problems.push_back(file_.At(services, field, problem.text, index));
     }
   }
 
@@ -147,8 +160,7 @@ class MemberPlanner {
     const bool withdraws =
         !is_settled && step.before.has_services() && step.before.services() != wanted;
     if (!adopts && !restarts && !withdraws) return;
-    AddItemsOnlyIn(report.running(), effective, "- ", step.change);
-    AddItemsOnlyIn(effective, report.running(), "+ ", step.change);
+    DescribeServiceChange(report.running(), effective, step.change);
     if (adopts) step.change.add_details("the services in its node file are adopted");
     if (withdraws) step.change.add_details("an unfinished change is withdrawn");
     step.after = next;
@@ -259,6 +271,12 @@ std::string CommonServices(const ClusterState& state) {
 MemberPlan PlanMemberSettings(const ClusterFile& file, const ClusterState& state, bool adopt,
                               bool force) {
   return MemberPlanner(file, state, adopt, force).Plan();
+}
+
+void DescribeServiceChange(const std::string& before, const std::string& after,
+                           admin::ApplyChange& change) {
+  AddItemsOnlyIn(before, after, "- ", change);
+  AddItemsOnlyIn(after, before, "+ ", change);
 }
 
 void ExportMemberSettings(const ClusterState& state, config::ClusterFile* file) {

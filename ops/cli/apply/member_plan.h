@@ -36,6 +36,10 @@ struct MemberPlan {
 MemberPlan PlanMemberSettings(const ClusterFile& file, const ClusterState& state, bool adopt,
                               bool force);
 
+// Adds a line for each listener or other service that only one of the two node files has.
+void DescribeServiceChange(const std::string& before, const std::string& after,
+                           admin::ApplyChange& change);
+
 // Completes `file`, whose `members` are those of `state` in the same order.
 void ExportMemberSettings(const ClusterState& state, config::ClusterFile* file);
 

@@ -3,6 +3,7 @@
 """
 
 import contextlib
+import json
 import socket
 import subprocess
 import sys
@@ -36,8 +37,11 @@ class Machine:
         self.key = ""
         self.node.config.unlink()
         (folder / "policy.textproto").unlink()
-        self.setup("--role", "smarthost", "--hostname", NAME, "--postmaster", "ops@example.org", "--next-hop",
-                   f"127.0.0.1:{self.sink.port}", "--data", str(self.node.data))
+        first = ("--role", "smarthost", "--hostname", NAME, "--postmaster", "ops@example.org", "--next-hop",
+                 f"127.0.0.1:{self.sink.port}", "--data", str(self.node.data))
+        files = set(folder.iterdir())
+        expect(self.changes(*first, "--dry-run") and set(folder.iterdir()) == files, "the first dry run")
+        self.setup(*first)
         with open(self.node.config, "a") as file:
             file.write(f"{self.node.options.overload}storage {{ disk_reserve_bytes: {16 << 20} }}\n")
         self.node.start()
@@ -46,6 +50,10 @@ class Machine:
         said = tools.run_client([*self.command, *options], codes=(code,))
         expect(says in said, f"{options}: {said}")
         return said
+
+    def changes(self, *options: str) -> bool:
+        lines = self.setup(*options, "--output", "json").splitlines()
+        return json.loads(next(one for one in lines if one.startswith("{")))["changed"]
 
     def curl(self, *arguments: str) -> None:
         tools.must("curl", "-sS", "--noproxy", "*", "--fail-with-body", "--cacert", self.certificate, *arguments)
@@ -72,6 +80,23 @@ class Machine:
                 self.setup(*options, code=1, says=words)
         expect_equal(self.node.config.read_text(), before, "the node file")
 
+    def a_dry_run_changes_nothing(self) -> None:
+        def state() -> list:
+            return [self.node.config.read_text(), self.node.cli("policy", "show").stdout,
+                    self.node.cli_json("tls", "list")["certificates"], self.node.cli_json("dkim", "list")["keys"],
+                    self.node.cli_json("acme", "status")["enabled"]]
+        before = state()
+        said = self.setup(*self.services, "--trust", "192.0.2.0/24", "--remote-admin", "--accept-terms",
+                          "--acme-directory", "https://127.0.0.1:1/", "--dry-run")
+        for action in ("write", "restart", "change", "be imported", "order", "create a key", "open the admin port"):
+            expect(f"would {action}" in said, said)
+        expect_equal(state(), before, "the node")
+
+    def only_the_first_run_reports_a_change(self) -> None:
+        for options in (("--dkim", "example.net"), ("--trust", "198.51.100.0/24")):
+            expect_equal([self.changes(*options, *more) for more in (["--dry-run"], []) * 2],
+                         [True, True, False, False], f"changed by {options}")
+
     def kill_after(self, step: str) -> None:
         with subprocess.Popen([*self.command, *self.services], stdout=subprocess.PIPE, text=True) as process:
             for line in process.stdout:
@@ -86,6 +111,7 @@ class Machine:
         for step in ("Certificate", "DKIM", "Submission"):
             self.kill_after(step)
         self.setup(*self.services, says=f"https://{NAME}:7443/")
+        expect(not self.changes(*self.services) and not self.changes(*self.services, "--dry-run"), "a further change")
         expect_equal(len(self.node.cli_json("dkim", "list")["keys"]), 1, "DKIM keys")
         self.node.cli("admin", "add", "anna", "--role", "viewer")
         self.curl("--oauth2-bearer", self.node.cli_json("admin", "token", "anna")["token"], "--json", "{}",
@@ -130,8 +156,9 @@ def main() -> int:
     with contextlib.ExitStack() as stack:
         machine = Machine(stack)
         for case in (machine.credentials_without_a_port_get_a_note, machine.what_cannot_work_changes_nothing,
-                     machine.a_killed_setup_is_repeated, machine.mutt_works_with_its_defaults,
-                     machine.later_options_keep_the_earlier_ones):
+                     machine.a_dry_run_changes_nothing, machine.a_killed_setup_is_repeated,
+                     machine.mutt_works_with_its_defaults, machine.later_options_keep_the_earlier_ones,
+                     machine.only_the_first_run_reports_a_change):
             counter.run(case.__name__.replace("_", " "), case)
         if tools.must("ip", "-6", "addr"):
             counter.run("all ports have IPv6", machine.all_ports_have_ipv6)

@@ -95,7 +95,28 @@ def the_installation_can_be_repeated(site: Site) -> None:
     expect_equal((listening(site, 2502), listening(site, 2503)), ([1, 2], [3]), "listeners")
     wait_until(lambda: "2503" in (text := site.run("holdfast export | tee file; holdfast apply file --dry-run || :"))
                and "no difference" in text and "skipped" not in text, SECONDS, "all nodes report", poll=0.5)
-    site.run("holdfast setup --trust 10.0.0.0/8 --yes", 2, code=1, says="holdfast apply")
+
+
+def setup_works_on_any_member(site: Site) -> None:
+    def changes(options: str) -> bool:
+        return json.loads(site.run(f"holdfast setup {options} -o json 2>notes || ! cat notes", 3))["changed"]
+    site.run("""echo 'postmaster_address: "ops@example.com"' | holdfast policy apply -""", 3)
+    site.run("holdfast setup --trust 10.8.0.0/16 --listen 127.0.0.1:22 --yes", 3, code=1, says="nothing was changed")
+    options = "--next-hop 127.0.0.1:9 --listen 127.0.0.1:25"
+    expect_equal([changes(options + more) for more in (" --dry-run", "", "")], [True, True, False], "changed")
+    expect(changes("--trust 10.8.0.0/16"), "no change")
+    site.run("ss -Hltn", 3, says="0.0.0.0:25 ")
+    expect(changes("--trust 10.9.0.0/16 --listen 127.0.0.1:2503 --console-address 127.0.0.1:7443"), "no change")
+    expect_equal([listening(site, port) for port in (25, 2503, 7443)], [[], [3], [3]], "listeners")
+    policy = site.run("holdfast policy show", 3)
+    expect("10.9.0.0/16" in policy and "10.8." not in policy and "[127.0.0.1]:9" in policy, policy)
+
+
+def only_addresses_change(site: Site) -> None:
+    member = f'members {{ hostname: "{host(1)}" peer_address: "10.231.0.1" source_addresses: "192.0.2.1" }}'
+    apply(site, member.replace("231.0.1", "231.0.2"), "--ca ca", code=1, says=f"is the peer address of {host(2)}")
+    apply(site, member, "--ca ca", says="1 change made")
+    wait_until(lambda: "10.231.0.1:7026" in site.run("holdfast cluster status", 2), SECONDS, "the address", poll=0.5)
 
 
 def a_failed_start_is_reverted_and_stops_the_run(site: Site) -> None:
@@ -157,6 +178,7 @@ def main() -> int:
     with contextlib.ExitStack() as stack:
         site = Site(stack)
         for case in (a_single_node_moves_its_port, grow_checks_all_machines_first, the_installation_can_be_repeated,
+                     setup_works_on_any_member, only_addresses_change,
                      a_failed_start_is_reverted_and_stops_the_run, a_node_is_renamed,
                      a_replacement_has_the_ports_and_addresses, a_node_starts_without_dns):
             if not counter.run(case.__name__.replace("_", " "), case, site):  # Each needs those before it.

@@ -1,0 +1,28 @@
+// ops/cli/setup/member_options.h
+// `holdfast setup --trust`, `--next-hop` and `--listen` as changes to what is in effect, for a node
+// that cannot generate its files again from earlier options.
+// Threads: pure.
+// Errors:  kInvalidArgument names the option. kFailedPrecondition: it would overwrite an edit.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+#include "ops/cli/setup/setup_answers.h"
+
+namespace holdfast::cli {
+
+// Ends the lines of a policy that PolicyWithAnswers() has written.
+inline constexpr std::string_view kAnswerMark = "  # Set by `holdfast setup`.\n";
+
+// Replaces the trusted networks, except loopback, and the default route, if `given` has them. Only
+// lines that `setup` has written are removed. Returns `policy` itself if it has these settings.
+absl::StatusOr<std::string> PolicyWithAnswers(const std::string& policy, SetupAnswers given);
+
+// Moves the first MX listener to `given.listen`. Without that, trusted networks and a return domain
+// open a port 25 that is only on loopback. A listener with the role TRUSTED is never moved.
+absl::StatusOr<std::string> NodeFileWithAnswers(const std::string& node_file,
+                                                const SetupAnswers& given);
+
+}  // namespace holdfast::cli
