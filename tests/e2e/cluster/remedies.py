@@ -43,7 +43,7 @@ OTHER_KINDS = {
     "backup_mx/dead_letters.py runs it": "domain_refuses_all",
 }
 OTHER_DRY_RUNS = {"mailing send": "bulk/mailing.py", "redeliver": "backup_mx/safety_net.py",
-                  "apply": "guides/change_cluster.py",
+                  "apply": "guides/change_cluster.py", "setup": "guides/setup_services.py",
                   "hosted convert": "it shows a policy, and no counts", "restore": "it shows a plan, and no counts"}
 
 
