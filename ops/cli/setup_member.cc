@@ -76,7 +76,8 @@ bool SetupMember::Change(SetupAnswers given, SetupServices& services) {
   absl::StatusOr<std::string> after =
       NodeFileWithAnswers(before, keeps_listener ? SetupAnswers() : given);
   if (!accept(policy.status()) || !accept(after.status()) ||
-      !services.ExtendNodeFile(before, *after))
+      !services.ExtendNodeFile(before, *after) ||
+      !accept(CheckPolicyAllowsServices(*policy, before, *after)))
     return false;
   MemberPlan plan;
   const MemberStep& step = plan.steps.emplace_back(StepTo(*after));

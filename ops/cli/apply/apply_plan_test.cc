@@ -9,6 +9,7 @@
 namespace holdfast::cli {
 namespace {
 
+using ::testing::AllOf;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
@@ -81,6 +82,20 @@ TEST_F(ApplyPlanTest, AnInvalidListenerHasItsOwnLine) {
   const ClusterFile file(
       "services { listeners { address: '127.0.0.1:1' }\nlisteners { address: 'x' } }");
   EXPECT_EQ(PlanMemberSettings(file, state_, true, false).problems.at(0).line, 2);
+}
+
+TEST_F(ApplyPlanTest, APublicListenerNeedsAPostmaster) {
+  Add(state_.cluster, "nodes { node_id: 1 hostname: 'a.test' } feature_level: 5");
+  Add(state_.members, "reports { node_id: 1 }");
+  const auto problems = [this](const std::string& policy) {
+    const ClusterFile file(policy + "\nservices { listeners { address: '0.0.0.0:25' roles: MX } }");
+    return node::ProblemLines(PlanMemberSettings(file, state_, true, false).problems, "f");
+  };
+  EXPECT_THAT(problems(""), AllOf(HasSubstr("f:2"), HasSubstr("postmaster_address is required")));
+  EXPECT_EQ(problems("policy { postmaster_address: 'ops@a.test' }"), "");
+  state_.policy.set_policy_text("postmaster_address: 'ops@a.test'");
+  EXPECT_EQ(problems(""), "");
+  EXPECT_THAT(problems("policy { mail_name: 'a.test' }"), HasSubstr("postmaster_address"));
 }
 
 TEST_F(ApplyPlanTest, NoTruncatedFileRemovesAnything) {

@@ -30,6 +30,10 @@ config::Services ServicesFrom(const std::string& text) {
   return services;
 }
 
+node::ConfigResult<node::NodeSettings> ReadServices(const std::string& text) {
+  return node::ReadNodeConfig(text + "hostname: 'mx.example.com'", {.check_files = false});
+}
+
 std::set<std::string> DifferingServices(const std::string& first, const std::string& second) {
   node::NodeFields differing;
   std::ranges::set_symmetric_difference(node::ServiceFieldsOf(first), node::ServiceFieldsOf(second),
@@ -131,12 +135,19 @@ class MemberPlanner {
     const std::string text = ServicesText(services);
     if (text.empty() && !force_)
       Problem(services, "", "an empty block closes all ports; leave it out, or use --force");
-    for (const auto& problem :
-         node::ReadNodeConfig(text + "hostname: 'mx.example.com'", {.check_files = false})
-             .problems) {
+    for (const auto& problem : ReadServices(text).problems) {
       const auto [field, index] = FieldAtLine(text, problem.line);
       plan_.problems.push_back(file_.At(services, field, problem.text, index));
     }
+  }
+
+  void CheckPolicy(const config::Services& services, const std::string& before,
+                   const std::string& after) {
+    if (!plan_.problems.empty()) return;  // Each member would repeat the problem.
+    const absl::Status status = CheckPolicyAllowsServices(
+        file_.content().has_policy() ? file_.PolicyText() : state_.policy.policy_text(), before,
+        after);
+    if (!status.ok()) Problem(services, "", std::string(Message(status)));
   }
 
   void PlanServices(const config::Services& services, const admin::MemberReport& report,
@@ -160,6 +171,7 @@ class MemberPlanner {
     const bool withdraws =
         !is_settled && step.before.has_services() && step.before.services() != wanted;
     if (!adopts && !restarts && !withdraws) return;
+    CheckPolicy(services, report.running(), effective);
     DescribeServiceChange(report.running(), effective, step.change);
     if (adopts) step.change.add_details("the services in its node file are adopted");
     if (withdraws) step.change.add_details("an unfinished change is withdrawn");
@@ -271,6 +283,17 @@ std::string CommonServices(const ClusterState& state) {
 MemberPlan PlanMemberSettings(const ClusterFile& file, const ClusterState& state, bool adopt,
                               bool force) {
   return MemberPlanner(file, state, adopt, force).Plan();
+}
+
+absl::Status CheckPolicyAllowsServices(const std::string& policy, const std::string& before,
+                                       const std::string& after) {
+  const auto problems = [&policy](const std::string& node_file) {
+    const bool is_public = ReadServices(ServicesIn(node_file)).settings.BeyondLoopback();
+    return node::ReadPolicy(policy, {.beyond_loopback = is_public, .in_force = true}).problems;
+  };
+  const std::vector<node::ConfigProblem> found = problems(after);
+  if (found.empty() || !problems(before).empty()) return absl::OkStatus();
+  return absl::FailedPreconditionError("in the policy, " + found.front().text);
 }
 
 void DescribeServiceChange(const std::string& before, const std::string& after,

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/status.h"
 #include "ops/cli/apply/cluster_file.h"
 #include "ops/cli/apply/cluster_state.h"
 #include "proto/apply.pb.h"
@@ -35,6 +36,10 @@ struct MemberPlan {
 // `adopt`: the present values in node files no longer override the cluster's.
 MemberPlan PlanMemberSettings(const ClusterFile& file, const ClusterState& state, bool adopt,
                               bool force);
+
+// Fails if `policy` is valid with the node file `before`, but not with `after`.
+absl::Status CheckPolicyAllowsServices(const std::string& policy, const std::string& before,
+                                       const std::string& after);
 
 // Adds a line for each listener or other service that only one of the two node files has.
 void DescribeServiceChange(const std::string& before, const std::string& after,

@@ -100,6 +100,7 @@ def the_installation_can_be_repeated(site: Site) -> None:
 def setup_works_on_any_member(site: Site) -> None:
     def changes(options: str) -> bool:
         return json.loads(site.run(f"holdfast setup {options} -o json 2>notes || ! cat notes", 3))["changed"]
+    site.run("holdfast setup --listen 0.0.0.0:25 --yes", 3, code=1, says="postmaster_address is required")
     site.run("""echo 'postmaster_address: "ops@example.com"' | holdfast policy apply -""", 3)
     site.run("holdfast setup --trust 10.8.0.0/16 --listen 127.0.0.1:22 --yes", 3, code=1, says="nothing was changed")
     options = "--next-hop 127.0.0.1:9 --listen 127.0.0.1:25"
