@@ -50,7 +50,8 @@ def options_select_rows():
         "backlog --only three postfix": ["Postfix", "three nodes", old("three nodes")],
         "backlog --no-release --no-postfix": ["one node", "three nodes", "one node, mailing"],
         "relay": ["one node", "three nodes", "Postfix"],
-        "relay --features --nodes 1": ["one node", "one node, no history", "one node, signing"],
+        "relay --features --nodes 1": ["one node", "one node, no history", "one node, 20 rules",
+                                       "one node, signing"],
         "campaign --release --only one": ["one node", old("one node")],
     }.items():
         cases.expect_equal([row.title for row in rows_of(command)], titles, command)
