@@ -22,7 +22,7 @@ from bulk_world import PASSWORD, SECONDS, SENDER, TRUSTED, USER
 from cases import expect, expect_equal, wait_until
 
 PAGE = harness.ROOT / "docs/guides/rules.md"
-PRINTER, STAGING, STRANGER = "127.0.0.20", "127.0.0.130", "127.0.0.99"
+PRINTER, STAGING, UNTRUSTED = "127.0.0.20", "127.0.0.130", "127.0.0.99"
 RELAY, QA = "relay@shop.example", "qa@shop.example"
 JOURNAL, POSTMASTER = "journal@archive.example", "operator@outside.test"
 COMMON = (f'trusted_networks: ["{PRINTER}", "{STAGING}", "127.0.0.1"] relay_domains {{ domain: "in.example" }}\n'
@@ -87,10 +87,10 @@ def a_printers_mail_leaves_as_the_mailbox(world):
     expect(world.wait_for("null@far.example")[0].sender in ("", "<>"), "the null sender stays")
 
 
-def every_way_in_is_rewritten_but_no_strangers_mail(world):
+def every_way_in_is_rewritten_but_no_untrusted_mail(world):
     world.set_policy(COMMON + recipe("as-relay", '"archive"'))
     foreign = "app@elsewhere.example"  # The user may not send as that.
-    send(world, STRANGER, foreign, ["smtp@far.example"], user=USER)
+    send(world, UNTRUSTED, foreign, ["smtp@far.example"], user=USER)
     mail = {"from": foreign, "subject": "x", "text": "y"}
     for path, body in (("/v1/messages", {**mail, "to": ["api@far.example"]}),
                        ("/v1/mailings", {**mail, "recipients": [{"email": "mailing@far.example"}]}),
@@ -104,8 +104,8 @@ def every_way_in_is_rewritten_but_no_strangers_mail(world):
         got = world.wait_for(f"{way}@far.example")[0]
         fields = email.message_from_bytes(got.content)
         expect(got.sender == RELAY and RELAY in fields["From"] and foreign in fields["Reply-To"], got.content)
-    send(world, STRANGER, foreign, ["a@in.example"])
-    expect_equal(world.wait_for("a@in.example")[0].sender, foreign, "a stranger's sender")
+    send(world, UNTRUSTED, foreign, ["a@in.example"])
+    expect_equal(world.wait_for("a@in.example")[0].sender, foreign, "an untrusted sender")
     world.wait_for(RELAY)  # The mailing's summary.
     drain(world)
     expect_equal(len(world.arrived(JOURNAL)), 5, "copies")
@@ -233,7 +233,7 @@ def old_devices_log_in_only_where_allowed(world):
             return False
         finally:
             client.close()
-    tries = [(OLD_PORT, PRINTER, None), (OLD_PORT, PRINTER, old), (OLD_PORT, STRANGER, None),
+    tries = [(OLD_PORT, PRINTER, None), (OLD_PORT, PRINTER, old), (OLD_PORT, UNTRUSTED, None),
              (world.node.smtp_port, PRINTER, None), (world.node.smtp_port, PRINTER, old)]
     expect_equal([logs_in(*one) for one in tries], [True, True, False, False, False], "logins")
     findings = world.node.cli("doctor", check=False).stdout
@@ -244,7 +244,7 @@ def main():
     counter = cases.from_arguments(__doc__)
     listener = recipe("plaintext_auth_from").replace("127.0.0.10:2587", f"127.0.0.1:{OLD_PORT}")
     with bulk_world.World(policy=COMMON, node_extra=f'hostname: "relay.shop.example"\n{listener}') as world:
-        for case in (a_printers_mail_leaves_as_the_mailbox, every_way_in_is_rewritten_but_no_strangers_mail,
+        for case in (a_printers_mail_leaves_as_the_mailbox, every_way_in_is_rewritten_but_no_untrusted_mail,
                      staging_reaches_no_customer, a_repeat_is_recognized_by_its_original_addresses,
                      a_failed_copy_is_a_dead_letter_and_no_bounce, links_in_copies_do_not_unsubscribe_the_recipient,
                      mail_and_dsns_for_local_accounts_reach_the_postmaster,
