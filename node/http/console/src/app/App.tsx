@@ -1,7 +1,7 @@
 import { lazy, type ReactNode } from "react";
 import { type LoginState, SessionContext, useLoginState, useOverview } from "@/api";
+import { LoginForm } from "@/features/login/LoginForm";
 import { useRoute } from "@/lib";
-import { LoginForm } from "@/pages/login/LoginForm";
 import LoginPage from "@/pages/login/LoginPage";
 import { Boundary, Card, Dialog, DialogHost, Loading, ToastHost } from "@/ui";
 import { Frame } from "./Frame";

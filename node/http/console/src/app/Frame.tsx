@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from "react";
 import { errorText, useOverview } from "@/api";
+import { Headline } from "@/features/overview/Headline";
 import { href, useRoute, useZone } from "@/lib";
-import { Headline } from "@/pages/overview/Headline";
 import { Age, Boundary, Button, Empty, Notice, Page } from "@/ui";
 import { findPage } from "./pages";
 import { Sidebar } from "./Sidebar";

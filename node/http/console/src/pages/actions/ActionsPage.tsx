@@ -1,10 +1,10 @@
 import { type AutomaticAction, Pauses } from "@proto/pauses_pb";
 import { CircleCheck } from "lucide-react";
 import { useRead } from "@/api";
+import { partsOf } from "@/features/actions/remedy";
+import { OperatorPauses } from "@/features/destinations/pauses";
 import { href, label, to } from "@/lib";
 import { Age, Badge, Card, type Column, Empty, Loaded, Page, Table, Text, Time } from "@/ui";
-import { OperatorPauses } from "../destinations/pauses";
-import { partsOf } from "./remedy";
 import { UndoButton } from "./UndoButton";
 
 function routeOf({ remedy }: AutomaticAction): string {

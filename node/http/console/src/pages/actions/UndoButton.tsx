@@ -3,11 +3,11 @@ import type { AutomaticAction } from "@proto/pauses_pb";
 import { Users } from "@proto/users_pb";
 import { Play } from "lucide-react";
 import { change } from "@/api";
+import { partsOf } from "@/features/actions/remedy";
+import { ResumeButton } from "@/features/destinations/pauses";
+import { QueueButton } from "@/features/queue/QueueButton";
 import { holdfast } from "@/lib";
 import { Action, CopyButton, REASON } from "@/ui";
-import { ResumeButton } from "../destinations/pauses";
-import { QueueButton } from "../queue/QueueButton";
-import { partsOf } from "./remedy";
 
 const { userStart } = Users.method;
 const { changeMailing } = Mailings.method;

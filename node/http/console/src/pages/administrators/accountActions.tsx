@@ -2,8 +2,8 @@ import { AccessRole } from "@proto/access_pb";
 import { type Account, Accounts, type ConsoleLink } from "@proto/accounts_pb";
 import { Plus } from "lucide-react";
 import { change, roleName } from "@/api";
+import { invitationRoute } from "@/features/login/LoginForm";
 import { holdfast } from "@/lib";
-import { invitationRoute } from "@/pages/login/LoginForm";
 import { Action, Copyable, type FieldSpec, REASON, Text, Time } from "@/ui";
 
 const { accountAdd, accountChange, accountReset, accountRemove } = Accounts.method;

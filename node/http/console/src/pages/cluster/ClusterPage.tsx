@@ -1,9 +1,9 @@
 import { Admin, type ClusterStatusResponse, NodeState } from "@proto/admin_pb";
 import { useOverview, useRead } from "@/api";
+import { Headline } from "@/features/overview/Headline";
+import { NodeTable } from "@/features/overview/NodeTable";
 import { useParams } from "@/lib";
 import { Card, Copyable, Facts, Figure, Loaded, Notice, Page, Text } from "@/ui";
-import { Headline } from "../overview/Headline";
-import { NodeTable } from "../overview/NodeTable";
 import { Groups } from "./Groups";
 import { NodePanel } from "./NodePanel";
 import "./cluster.css";

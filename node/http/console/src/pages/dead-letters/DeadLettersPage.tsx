@@ -1,12 +1,12 @@
 import { useState } from "react";
+import { KINDS, selectionOf } from "@/features/dead-letters/selection";
+import { MessagePanel } from "@/features/messages/MessagePanel";
+import { attempt, FilterBar } from "@/features/queue/FilterBar";
+import { checkNames } from "@/features/queue/filter";
 import { here, navigate, useParams } from "@/lib";
 import { ErrorNotice, Page, Segments, Tabs } from "@/ui";
-import { MessagePanel } from "../messages/MessagePanel";
-import { attempt, FilterBar } from "../queue/FilterBar";
-import { checkNames } from "../queue/filter";
 import { Letters } from "./Letters";
 import { Redeliveries } from "./Redeliveries";
-import { KINDS, selectionOf } from "./selection";
 
 const FIELDS = {
   domain: { label: "Recipient domain" },

@@ -1,10 +1,10 @@
 import { Kept, type KeptSelection } from "@proto/kept_pb";
 import { allPages, change } from "@/api";
+import { nextPage, untilNow } from "@/features/dead-letters/calls";
+import { optionsOf } from "@/features/dead-letters/selection";
+import { typedCount, useDryRun } from "@/features/queue/useDryRun";
 import { holdfast, plural } from "@/lib";
 import { ErrorNotice, FormDialog, Loading, REASON } from "@/ui";
-import { typedCount, useDryRun } from "../queue/useDryRun";
-import { nextPage, untilNow } from "./calls";
-import { optionsOf } from "./selection";
 
 const { keptPurge } = Kept.method;
 

@@ -1,6 +1,9 @@
 import { Kept, type KeptCopy, type KeptSelection } from "@proto/kept_pb";
 import { Send, Trash2 } from "lucide-react";
 import { usePages, useRead } from "@/api";
+import { nextPage } from "@/features/dead-letters/calls";
+import { RedeliverDialog } from "@/features/dead-letters/RedeliverDialog";
+import { selectionOfCopy } from "@/features/dead-letters/selection";
 import { bytes, here, label, plural, useParams } from "@/lib";
 import {
   AddressLink,
@@ -17,10 +20,7 @@ import {
   TextLink,
   Time,
 } from "@/ui";
-import { nextPage } from "./calls";
 import { EraseDialog } from "./EraseDialog";
-import { RedeliverDialog } from "./RedeliverDialog";
-import { selectionOfCopy } from "./selection";
 
 const { keptList, keptShow, keptPurge, redeliverBegin } = Kept.method;
 /** A count reads every dead letter. */

@@ -1,11 +1,11 @@
 import { ShieldCheck } from "lucide-react";
+import { MessagePanel } from "@/features/messages/MessagePanel";
+import { attempt, FilterBar } from "@/features/queue/FilterBar";
+import { QUEUE_FIELDS } from "@/features/queue/fields";
+import { checkNames, conditionsOf, filterOf } from "@/features/queue/filter";
+import { QueuedMessages } from "@/features/queue/QueuedMessages";
 import { href, useParams } from "@/lib";
 import { Empty, ErrorNotice, Page } from "@/ui";
-import { MessagePanel } from "../messages/MessagePanel";
-import { attempt, FilterBar } from "../queue/FilterBar";
-import { QUEUE_FIELDS } from "../queue/fields";
-import { checkNames, conditionsOf, filterOf } from "../queue/filter";
-import { QueuedMessages } from "../queue/QueuedMessages";
 
 export default function QuarantinePage() {
   const params = useParams();

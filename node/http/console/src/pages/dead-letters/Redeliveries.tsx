@@ -1,8 +1,8 @@
 import { Kept, type RedeliveryJob } from "@proto/kept_pb";
 import { useRead } from "@/api";
+import { runJob } from "@/features/dead-letters/calls";
 import { holdfast, href } from "@/lib";
 import { Action, Badge, Card, type Column, CountLink, Empty, Loaded, Table, Time } from "@/ui";
-import { runJob } from "./calls";
 
 function JobBadge({ done, waiting, failed }: RedeliveryJob) {
   if (!done) return <Badge tone="attention">Unfinished</Badge>;

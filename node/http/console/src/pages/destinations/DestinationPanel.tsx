@@ -4,6 +4,10 @@ import type { DestinationLook } from "@proto/overview_pb";
 import { Routes, type RouteTestResponse } from "@proto/routes_pb";
 import { Plug, Radio } from "lucide-react";
 import { read, useRead } from "@/api";
+import { lastHour, useDestinations } from "@/features/destinations/Domains";
+import { Advice, Explanation } from "@/features/destinations/Explanation";
+import { PauseButton, ResumeButton } from "@/features/destinations/pauses";
+import { QueueButton } from "@/features/queue/QueueButton";
 import { count, here, holdfast, href, to } from "@/lib";
 import {
   Action,
@@ -19,11 +23,7 @@ import {
   Text,
   toneOf,
 } from "@/ui";
-import { QueueButton } from "../queue/QueueButton";
-import { lastHour, useDestinations } from "./Domains";
-import { Advice, Explanation } from "./Explanation";
 import { FollowDialog } from "./FollowDialog";
-import { PauseButton, ResumeButton } from "./pauses";
 
 const ROUTE_TEST_TIMEOUT_MS = 60_000;
 /** An explanation asks the DNS. */

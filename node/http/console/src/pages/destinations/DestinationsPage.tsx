@@ -1,10 +1,10 @@
+import { Domains } from "@/features/destinations/Domains";
+import { OperatorPauses, PauseButton } from "@/features/destinations/pauses";
 import { useParams } from "@/lib";
 import { Page } from "@/ui";
 import { Connections } from "./Connections";
 import { DestinationPanel } from "./DestinationPanel";
 import { DestinationTabs } from "./DestinationTabs";
-import { Domains } from "./Domains";
-import { OperatorPauses, PauseButton } from "./pauses";
 
 export default function DestinationsPage() {
   const { name, tab } = useParams();

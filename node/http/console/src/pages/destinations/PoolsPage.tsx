@@ -5,6 +5,7 @@ import {
   Pools,
 } from "@proto/pools_pb";
 import { useRead } from "@/api";
+import { ResumeButton } from "@/features/destinations/pauses";
 import { count, here, href, to, useParams } from "@/lib";
 import {
   Badge,
@@ -21,7 +22,6 @@ import {
   TextLink,
 } from "@/ui";
 import { DestinationTabs } from "./DestinationTabs";
-import { ResumeButton } from "./pauses";
 
 /** The worst state at any of these receivers. */
 function StateBadge({ at }: { at: PoolReceiverState[] }) {

@@ -3,8 +3,8 @@ import { useQuery } from "@tanstack/react-query";
 import { Stethoscope } from "lucide-react";
 import { type SyntheticEvent, useState } from "react";
 import { read, useOverview } from "@/api";
+import { Concerns } from "@/features/overview/Concerns";
 import { Age, Button, Card, Empty, ErrorNotice, Notice, Page } from "@/ui";
-import { Concerns } from "../overview/Concerns";
 import { Report } from "./Report";
 
 /** What the nodes have found by themselves, or in anybody's last run. Every role may see it. */

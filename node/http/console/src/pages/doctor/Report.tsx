@@ -1,11 +1,11 @@
 import type { DoctorFinding } from "@proto/doctor_pb";
 import { Check } from "lucide-react";
 import { useOverview } from "@/api";
+import { remedyOf } from "@/features/overview/targets";
+import { DnsRecords } from "@/features/sending-domains/DnsRecords";
 import { here, href, navigate, useParams } from "@/lib";
 import { Card, Copyable, Empty, Figure, Segments, Status, Text, TextLink, type Tone } from "@/ui";
-import { remedyOf } from "../overview/targets";
-import { DnsRecords } from "../sending-domains/DnsRecords";
-import "../sending-domains/domains.css";
+import "@/features/sending-domains/domains.css";
 import "./doctor.css";
 
 /** The worst first. */

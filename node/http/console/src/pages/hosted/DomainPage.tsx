@@ -1,8 +1,8 @@
 import { Hosted, type HostedDomainState, type HostedProfile } from "@proto/hosted_pb";
 import { useRead } from "@/api";
+import { QueueButton } from "@/features/queue/QueueButton";
 import { bytes, href, label, plural, to } from "@/lib";
 import { Age, Card, Facts, Loaded, Notice, Page, Text, TextLink, Time } from "@/ui";
-import { QueueButton } from "../queue/QueueButton";
 import { EditDomain, RemoveDomain } from "./domainActions";
 import { KeptCopies } from "./KeptCopies";
 import { Recipients } from "./Recipients";

@@ -1,6 +1,7 @@
 import { Hosted, type HostedDomainState } from "@proto/hosted_pb";
 import { ConcernTarget_Kind as Kind } from "@proto/overview_pb";
 import { useOverview, usePages } from "@/api";
+import { Concerns } from "@/features/overview/Concerns";
 import { here, href, navigate, plural, to, useParams } from "@/lib";
 import {
   Age,
@@ -16,7 +17,6 @@ import {
   Text,
   TextLink,
 } from "@/ui";
-import { Concerns } from "../overview/Concerns";
 import { DomainPage } from "./DomainPage";
 import { EditDomain } from "./domainActions";
 import { StateBadge } from "./StateBadge";

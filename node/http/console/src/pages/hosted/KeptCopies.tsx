@@ -4,9 +4,9 @@ import { Kept, KeptSelectionSchema } from "@proto/kept_pb";
 import { RotateCcw } from "lucide-react";
 import { useState } from "react";
 import { useRead } from "@/api";
+import { RedeliverDialog } from "@/features/dead-letters/RedeliverDialog";
 import { bytes, count, fullTime, href, typedTime } from "@/lib";
 import { Button, Card, Facts, Field, Loaded, openDialog, Time } from "@/ui";
-import { RedeliverDialog } from "../dead-letters/RedeliverDialog";
 
 function Redeliver({ domain }: { domain: string }) {
   const [since, setSince] = useState(() =>

@@ -2,6 +2,7 @@ import { ConsoleSession_Kind as Kind, Sessions } from "@proto/accounts_pb";
 import { CircleUser, KeyRound, LogOut } from "lucide-react";
 import { useId } from "react";
 import { read, roleName, useSession } from "@/api";
+import { CODE, invitationRoute, PASSWORD } from "@/features/login/LoginForm";
 import { href, navigate } from "@/lib";
 import {
   Action,
@@ -14,7 +15,6 @@ import {
   Text,
   Time,
 } from "@/ui";
-import { CODE, invitationRoute, PASSWORD } from "./LoginForm";
 import "./login.css";
 
 /** The reload discards everything that was read. */

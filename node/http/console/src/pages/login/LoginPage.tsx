@@ -1,8 +1,8 @@
 import { Sessions } from "@proto/accounts_pb";
 import { useEffect, useRef, useState } from "react";
 import { read, useSession } from "@/api";
+import { enterConsole, PasswordForm } from "@/features/login/LoginForm";
 import { Copyable, ErrorNotice, Loading, Notice, Text } from "@/ui";
-import { enterConsole, PasswordForm } from "./LoginForm";
 import "./login.css";
 
 /** Redeems a login link once. Returns its error. */

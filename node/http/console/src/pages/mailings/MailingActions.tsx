@@ -1,9 +1,9 @@
 import { type Mailing, Mailings, ChangeMailingRequest_Action as Verb } from "@proto/mailing_pb";
 import { Pause, Play } from "lucide-react";
 import { change } from "@/api";
+import { countsOf, nameOf } from "@/features/mailings/progress";
 import { holdfast, label, plural } from "@/lib";
 import { Action, Incomplete, REASON } from "@/ui";
-import { countsOf, nameOf } from "./progress";
 
 const { changeMailing } = Mailings.method;
 const UNCONFIRMED_MAX = 100;

@@ -7,6 +7,7 @@ import {
 import { useRead } from "@/api";
 import { Chart } from "@/charts/Chart";
 import { MEASURES } from "@/charts/series";
+import { countsOf, nameOf, ProgressBar, StateBadge } from "@/features/mailings/progress";
 import { count, here, href, label, percent, plural, to, useParams } from "@/lib";
 import {
   Card,
@@ -27,7 +28,6 @@ import {
 } from "@/ui";
 import { ExportFailures, Failures } from "./Failures";
 import { MailingActions } from "./MailingActions";
-import { countsOf, nameOf, ProgressBar, StateBadge } from "./progress";
 import { progressSeries } from "./progressSeries";
 
 /** A destination can also be a provider or a next hop, so only a domain leads to its mail. */

@@ -1,6 +1,7 @@
 import { type Mailing, Mailings } from "@proto/mailing_pb";
 import { Plus, Send } from "lucide-react";
 import { usePages } from "@/api";
+import { countsOf, nameOf, ProgressBar, StateBadge } from "@/features/mailings/progress";
 import { href, navigate, to, useParams } from "@/lib";
 import {
   Button,
@@ -16,7 +17,6 @@ import {
   Time,
 } from "@/ui";
 import { MailingDetails } from "./MailingDetails";
-import { countsOf, nameOf, ProgressBar, StateBadge } from "./progress";
 
 const COLUMNS: Column<Mailing>[] = [
   { title: "Mailing", kind: "grow", cell: (row) => <MailingLink id={row.id} name={nameOf(row)} /> },

@@ -1,11 +1,11 @@
 import { History, type TracedMessage } from "@proto/history_pb";
 import { RefreshCw } from "lucide-react";
 import { allPages } from "@/api";
+import { AddressSuppressions } from "@/features/messages/AddressSuppressions";
+import { MessagePanel } from "@/features/messages/MessagePanel";
+import { replyOf, resultsOf } from "@/features/messages/outcomes";
 import { type Cell, here, href, isoTime, navigate, useParams } from "@/lib";
 import { Button, ExportButton, Incomplete, Loaded, Notice, Page } from "@/ui";
-import { AddressSuppressions } from "./AddressSuppressions";
-import { MessagePanel } from "./MessagePanel";
-import { replyOf, resultsOf } from "./outcomes";
 import { Results } from "./Results";
 import { SearchFilters } from "./SearchFilters";
 import { nextPage, searchRequest, useSearch } from "./useSearch";

@@ -1,5 +1,6 @@
 import type { TracedMessage } from "@proto/history_pb";
 import { SearchX } from "lucide-react";
+import { hostOf, outcomeOf, outcomeTone, replyOf, worstFirst } from "@/features/messages/outcomes";
 import { count, here, href, label, plural, to } from "@/lib";
 import {
   AddressLink,
@@ -13,7 +14,6 @@ import {
   TextLink,
   Time,
 } from "@/ui";
-import { hostOf, outcomeOf, outcomeTone, replyOf, worstFirst } from "./outcomes";
 import type { Search } from "./useSearch";
 
 const open = ({ queueId }: TracedMessage) => here({ id: queueId });

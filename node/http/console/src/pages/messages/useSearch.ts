@@ -2,8 +2,8 @@ import { History, type TraceResponse } from "@proto/history_pb";
 import { useInfiniteQuery } from "@tanstack/react-query";
 import { useEffect, useState } from "react";
 import { read } from "@/api";
+import { resultsOf } from "@/features/messages/outcomes";
 import { useZone, zone } from "@/lib";
-import { resultsOf } from "./outcomes";
 
 const PAGE_ROWS = 50;
 

@@ -6,13 +6,13 @@ import { Chart } from "@/charts/Chart";
 import { OutcomeFigure, Sparkline } from "@/charts/figures";
 import { DELIVERIES, MEASURES, seriesOfDay } from "@/charts/series";
 import { PeriodSwitch, useSeries } from "@/charts/useSeries";
+import { Concerns } from "@/features/overview/Concerns";
+import { Headline } from "@/features/overview/Headline";
+import { NodeTable } from "@/features/overview/NodeTable";
 import { count, href, to } from "@/lib";
 import { Age, Badge, Card, Empty, Figure, Loaded, Page } from "@/ui";
-import { Concerns } from "./Concerns";
-import { Headline } from "./Headline";
-import { NodeTable } from "./NodeTable";
 import { Destinations, Mailings, Primaries } from "./summaries";
-import "./overview.css";
+import "@/features/overview/overview.css";
 
 function QueueFigure({ waiting, series }: { waiting?: WaitingMail; series?: SeriesResponse }) {
   const note = waiting?.oldest ? (

@@ -1,5 +1,7 @@
 import type { Mailing } from "@proto/mailing_pb";
 import type { DestinationLook, HostedSummary, OverviewResponse } from "@proto/overview_pb";
+import { DomainBadge, lastHour } from "@/features/destinations/Domains";
+import { countsOf, nameOf, ProgressBar, StateBadge } from "@/features/mailings/progress";
 import { count, href, label, plural, to } from "@/lib";
 import {
   Age,
@@ -14,8 +16,6 @@ import {
   TextLink,
   toneOf,
 } from "@/ui";
-import { DomainBadge, lastHour } from "../destinations/Domains";
-import { countsOf, nameOf, ProgressBar, StateBadge } from "../mailings/progress";
 
 const DESTINATIONS_SHOWN = 8;
 const PRIMARIES_SHOWN = 6;

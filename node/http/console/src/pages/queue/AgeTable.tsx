@@ -5,10 +5,10 @@ import {
   type QueueSummaryRow,
 } from "@proto/admin_pb";
 import { useOverview, useRead } from "@/api";
+import { ageText, type Conditions } from "@/features/queue/filter";
+import { QueueButton } from "@/features/queue/QueueButton";
 import { count, here, navigate, plural, useParams } from "@/lib";
 import { Card, type Column, CountLink, Incomplete, Loaded, Segments, Table, TextLink } from "@/ui";
-import { ageText, type Conditions } from "./filter";
-import { QueueButton } from "./QueueButton";
 
 const OLD_MINUTES = 60;
 const AGE_COLUMNS_MIN = 4;

@@ -1,12 +1,12 @@
+import { MessagePanel } from "@/features/messages/MessagePanel";
+import { attempt, FilterBar } from "@/features/queue/FilterBar";
+import { QUEUE_FIELDS } from "@/features/queue/fields";
+import { checkNames, conditionsOf, filterOf } from "@/features/queue/filter";
+import { QueuedMessages } from "@/features/queue/QueuedMessages";
+import { VERBS, type Verb } from "@/features/queue/verbs";
 import { here, href, navigate, to, useParams } from "@/lib";
 import { Empty, ErrorNotice, Page, Segments } from "@/ui";
-import { MessagePanel } from "../messages/MessagePanel";
 import { AgeTable } from "./AgeTable";
-import { attempt, FilterBar } from "./FilterBar";
-import { QUEUE_FIELDS } from "./fields";
-import { checkNames, conditionsOf, filterOf } from "./filter";
-import { QueuedMessages } from "./QueuedMessages";
-import { VERBS, type Verb } from "./verbs";
 
 const STATES = {
   "": "All",

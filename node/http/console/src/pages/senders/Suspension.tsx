@@ -2,9 +2,9 @@ import { Admin } from "@proto/admin_pb";
 import { type User, Users } from "@proto/users_pb";
 import { Pause, Play } from "lucide-react";
 import { change, read } from "@/api";
+import { type Tally, tally } from "@/features/queue/tally";
+import { useDryRun } from "@/features/queue/useDryRun";
 import { holdfast, plural, to } from "@/lib";
-import { type Tally, tally } from "@/pages/queue/tally";
-import { useDryRun } from "@/pages/queue/useDryRun";
 import {
   Action,
   Button,

@@ -1,6 +1,6 @@
 import type { DomainFinding } from "@proto/domains_pb";
+import { DnsRecords } from "@/features/sending-domains/DnsRecords";
 import { None, Status, Text, type Tone } from "@/ui";
-import { DnsRecords } from "./DnsRecords";
 
 /** The worst first. */
 const VERDICTS: { verdict: string; tone: Tone; word: string }[] = [

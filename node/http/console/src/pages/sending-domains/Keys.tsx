@@ -1,7 +1,7 @@
 import type { DkimKey } from "@proto/dkim_pb";
 import { KeyRound } from "lucide-react";
+import { DnsRecords } from "@/features/sending-domains/DnsRecords";
 import { Badge, Empty, Text, Time, type Tone } from "@/ui";
-import { DnsRecords } from "./DnsRecords";
 import { RemoveKey } from "./keyActions";
 
 const TONES: Record<string, Tone> = { signing: "well", waiting: "attention" };

@@ -20,7 +20,7 @@ import { DNS_CHECK, DomainPage } from "./DomainPage";
 import { Findings, Verdict } from "./Findings";
 import { KeyState } from "./Keys";
 import { AddKey } from "./keyActions";
-import "./domains.css";
+import "@/features/sending-domains/domains.css";
 
 const { domainCheck } = Domains.method;
 const SUBJECTS = ["SPF", "DKIM", "DMARC"];

@@ -1,9 +1,9 @@
 import { SuppressionTable } from "@proto/suppression_pb";
 import { Plus } from "lucide-react";
 import { change } from "@/api";
+import { CAUSES } from "@/features/suppressions/entries";
 import { holdfast, navigate, to } from "@/lib";
 import { Action } from "@/ui";
-import { CAUSES } from "./entries";
 
 const { suppressionAdd } = SuppressionTable.method;
 

@@ -3,9 +3,9 @@ import { AccessRole } from "@proto/access_pb";
 import { type SuppressionEntry, SuppressionTable } from "@proto/suppression_pb";
 import { useQuery } from "@tanstack/react-query";
 import { allPages, change, useSession } from "@/api";
+import { isOptOut, nextPage, type Selection } from "@/features/suppressions/entries";
 import { count, holdfast, plural, toMs } from "@/lib";
 import { Button, FormDialog, Loaded, Notice, openDialog, REASON, type Task } from "@/ui";
-import { isOptOut, nextPage, type Selection } from "./entries";
 
 const { suppressionList, suppressionRemove } = SuppressionTable.method;
 const UNCONFIRMED_MAX = 100;

@@ -1,6 +1,15 @@
 import { type SuppressionEntry, SuppressionTable } from "@proto/suppression_pb";
 import { Ban, X } from "lucide-react";
 import { allPages, usePages } from "@/api";
+import {
+  CAUSES,
+  isOptOut,
+  nextPage,
+  type Selection,
+  scopeText,
+  selectionOf,
+} from "@/features/suppressions/entries";
+import { LiftButton } from "@/features/suppressions/LiftButton";
 import { here, href, isoTime, navigate, toMs, useParams } from "@/lib";
 import {
   AddressLink,
@@ -20,8 +29,6 @@ import {
   Time,
 } from "@/ui";
 import { AddSuppression } from "./AddSuppression";
-import { CAUSES, isOptOut, nextPage, type Selection, scopeText, selectionOf } from "./entries";
-import { LiftButton } from "./LiftButton";
 import { LiftMatching } from "./LiftMatching";
 
 const { suppressionList } = SuppressionTable.method;

@@ -1,9 +1,9 @@
 import { Code } from "@connectrpc/connect";
 import { SuppressionTable } from "@proto/suppression_pb";
 import { errorText, hasCode, useRead } from "@/api";
+import { LiftButton } from "@/features/suppressions/LiftButton";
 import { label } from "@/lib";
 import { Notice, Text, Time } from "@/ui";
-import { LiftButton } from "../suppressions/LiftButton";
 
 /** Shows nothing unless `address` is a whole address. */
 export function AddressSuppressions({ address }: { address: string }) {

@@ -1,8 +1,8 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { type KeptCopy, type KeptSelection, KeptSelectionSchema } from "@proto/kept_pb";
+import type { Conditions } from "@/features/queue/filter";
 import { isoTime, parseDuration } from "@/lib/time";
-import type { Conditions } from "../queue/filter";
 
 export const KINDS = {
   "": "All",

@@ -1,9 +1,9 @@
 import { Kept, type KeptSelection, type RedeliverBeginResponse } from "@proto/kept_pb";
 import { useState } from "react";
 import { allPages, change } from "@/api";
+import { useDryRun } from "@/features/queue/useDryRun";
 import { count, holdfast, plural } from "@/lib";
 import { ErrorNotice, Field, FormDialog, Incomplete, Loading, Notice, REASON } from "@/ui";
-import { useDryRun } from "../queue/useDryRun";
 import { nextPage, runJob, untilNow } from "./calls";
 import { optionsOf } from "./selection";
 

@@ -1,9 +1,9 @@
 import { Explain } from "@proto/explain_pb";
 import type { MailEvent } from "@proto/history_pb";
 import { useRead } from "@/api";
+import { Advice, Explanation } from "@/features/destinations/Explanation";
 import { href, label, to } from "@/lib";
 import { Facts, Incomplete, Text } from "@/ui";
-import { Advice, Explanation } from "../destinations/Explanation";
 import { hostOf, replyOf } from "./outcomes";
 
 /** By MailEvent.bounce_class. */

@@ -1,10 +1,10 @@
 import { type Concern, ConcernTarget_Kind as Kind, Mood } from "@proto/overview_pb";
 import { useSession } from "@/api";
+import { partsOf } from "@/features/actions/remedy";
+import { ResumeButton } from "@/features/destinations/pauses";
+import { QueueButton } from "@/features/queue/QueueButton";
 import { shortTime } from "@/lib";
 import { Age, Badge, Copyable, StatusIcon, Text, toneOf } from "@/ui";
-import { partsOf } from "../actions/remedy";
-import { ResumeButton } from "../destinations/pauses";
-import { QueueButton } from "../queue/QueueButton";
 import { remedyOf } from "./targets";
 import "./overview.css";
 

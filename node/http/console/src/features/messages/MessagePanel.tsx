@@ -4,6 +4,7 @@ import { Looks } from "@proto/looks_pb";
 import { Eye } from "lucide-react";
 import { lazy } from "react";
 import { errorText, useRead } from "@/api";
+import { QueueButton } from "@/features/queue/QueueButton";
 import { here, useZone, visible } from "@/lib";
 import {
   Boundary,
@@ -18,7 +19,6 @@ import {
   Panel,
   Text,
 } from "@/ui";
-import { QueueButton } from "../queue/QueueButton";
 import { RejectionCause, WhyWaiting } from "./Cause";
 import { RedeliverAction, RetryAction } from "./MessageActions";
 import { MessageFacts } from "./MessageFacts";
