@@ -14,7 +14,9 @@ def holdfast_proto(name, deps = [], grpc = False, admin = True, visibility = Non
 
     # The option with which our own methods declare their role.
     access = ["access"] if native.package_name() == "proto" else []
-    imported = access + (["problems"] if "admin" in deps else [])
+
+    # protoc also reads what `deps` import.
+    imported = access + (["errors", "problems"] if access and deps else [])
     if grpc:
         deps = deps + access
         outs += [name + ".grpc.pb.h", name + ".grpc.pb.cc"]

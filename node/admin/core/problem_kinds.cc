@@ -190,18 +190,6 @@ std::span<const ProblemTraits> AllProblemKinds() { return kProblemKinds; }
 
 const ProblemTraits& TraitsOf(Problem::Kind kind) { return AllProblemKinds()[kind]; }
 
-admin::Remedy RemedyMessage(const Remedy& remedy) {
-  admin::Remedy message;
-  message.set_verb(remedy.verb);
-  for (const std::string& operand : remedy.operands) message.add_operands(operand);
-  for (const auto& [name, value] : remedy.options) {
-    admin::RemedyOption& option = *message.add_options();
-    option.set_name(name);
-    option.set_value(value);
-  }
-  return message;
-}
-
 admin::NodeProblem ProblemMessage(const Problem& problem) {
   admin::NodeProblem message;
   message.set_kind(std::string(TraitsOf(problem.kind).name));

@@ -7,6 +7,7 @@
 #include <span>
 #include <string_view>
 
+#include "node/common/error_detail.h"
 #include "node/common/problem.h"
 #include "proto/overview.pb.h"
 #include "proto/problems.pb.h"
@@ -33,7 +34,6 @@ struct ProblemTraits {
 std::span<const ProblemTraits> AllProblemKinds();
 const ProblemTraits& TraitsOf(Problem::Kind kind);
 
-admin::Remedy RemedyMessage(const Remedy& remedy);
 admin::NodeProblem ProblemMessage(const Problem& problem);
 // An unknown kind becomes kOther.
 Problem ProblemOfNode(uint64_t node_id, const admin::NodeProblem& message);
