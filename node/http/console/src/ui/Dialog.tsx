@@ -10,6 +10,7 @@ import {
 import { createStore } from "@/lib";
 import { Button, type ButtonProps } from "./Button";
 import { Form, type FormProps } from "./Form";
+import type { Fields } from "./fieldSpecs";
 import { Text } from "./Text";
 
 const current = createStore<ReactElement | undefined>(undefined);
@@ -71,14 +72,14 @@ export function Dialog({ title, wide, onClose = closeDialog, children }: DialogP
   );
 }
 
-type FormDialogProps<K extends string> = FormProps<K> & Pick<DialogProps, "title" | "wide">;
+type FormDialogProps<F extends Fields> = FormProps<F> & Pick<DialogProps, "title" | "wide">;
 
-export function FormDialog<K extends string = never>({
+export function FormDialog<const F extends Fields>({
   title,
   wide,
   onClose = closeDialog,
   ...form
-}: FormDialogProps<K>) {
+}: FormDialogProps<F>) {
   return (
     <Dialog title={title} wide={wide} onClose={onClose}>
       <Form {...form} onClose={onClose} />
@@ -86,17 +87,17 @@ export function FormDialog<K extends string = never>({
   );
 }
 
-type ActionProps<K extends string> = Omit<FormDialogProps<K>, "title" | "submit"> &
+type ActionProps<F extends Fields> = Omit<FormDialogProps<F>, "title" | "submit"> &
   Pick<ButtonProps, "kind" | "icon"> & { label: string; title?: string; submit?: string };
 
 /** A button that opens a FormDialog, with the properties that it had at the click. */
-export function Action<K extends string = never>({
+export function Action<const F extends Fields>({
   label,
   kind,
   icon,
   disabled,
   ...dialog
-}: ActionProps<K>) {
+}: ActionProps<F>) {
   return (
     <Button
       kind={kind}

@@ -7,14 +7,23 @@ import {
   useRef,
   useState,
 } from "react";
-import { OutcomeUnknown, refresh } from "@/api";
+import { errorText, OutcomeUnknown, refresh } from "@/api";
 import { Button } from "./Button";
-import { Field, type FieldSpec } from "./Field";
+import { Field, type FieldProps } from "./Field";
+import { type Fields, type FieldValue, readFields, type Values } from "./fieldSpecs";
 import { ErrorNotice } from "./Notice";
-import { Copyable } from "./Text";
+import { Copyable, Text } from "./Text";
 import { toast } from "./Toast";
 
-export type Values<K extends string> = Record<K, string>;
+/** Thrown by a form's `run`, and shown at the field of that name. */
+export class FieldError extends Error {
+  constructor(
+    readonly field: string,
+    message: string,
+  ) {
+    super(message);
+  }
+}
 
 export interface Task {
   /** Shows how far a long task is, and offers Stop. The text stays after an error. */
@@ -23,9 +32,8 @@ export interface Task {
   signal: AbortSignal;
 }
 
-export interface FormProps<K extends string> {
-  /** A field with `when` is shown only while that holds; otherwise its value is "". */
-  fields?: Record<K, FieldSpec & { when?: (values: Values<string>) => unknown }>;
+export interface FormProps<F extends Fields> {
+  fields?: F;
   submit: string;
   danger?: boolean;
   disabled?: boolean;
@@ -33,10 +41,10 @@ export interface FormProps<K extends string> {
   /** A text that must be typed first, such as a count. */
   confirm?: string;
   /** The equivalent command, from holdfast(). */
-  command?: (values: Values<NoInfer<K>>) => string;
+  command?: (values: NoInfer<Values<F>>) => string;
   /** Returns a confirmation, or an element that replaces the form. What it throws is shown. */
   run: (
-    values: Values<NoInfer<K>>,
+    values: NoInfer<Values<F>>,
     task: Task,
   ) => Promise<string | ReactElement | undefined> | Promise<void>;
   /** Called by Cancel, by Done and after a confirmation. */
@@ -51,12 +59,12 @@ interface Submission {
   result?: ReactElement;
 }
 
-function useSubmission<K extends string>({ run, onClose }: FormProps<K>) {
+function useSubmission<F extends Fields>({ run, onClose }: FormProps<F>) {
   const [state, setState] = useState<Submission>({});
   const running = useRef<AbortController>(undefined);
   useEffect(() => () => running.current?.abort(), []);
 
-  async function start(values: Values<K>) {
+  async function start(values: Values<F>) {
     if (running.current) return;
     running.current = new AbortController();
     const { signal } = running.current;
@@ -81,31 +89,27 @@ function useSubmission<K extends string>({ run, onClose }: FormProps<K>) {
   return { ...state, start, stop: () => running.current?.abort() };
 }
 
-function useValues<K extends string>(fields: FormProps<K>["fields"]) {
-  const [edits, setEdits] = useState<Partial<Values<string>>>({});
-  const specs = Object.entries<NonNullable<typeof fields>[K]>(fields ?? {});
-  const typed = Object.fromEntries(
-    specs.map(([name, { initial, options = {} }]) => [
-      name,
-      edits[name] ?? initial ?? Object.keys(options)[0] ?? "",
-    ]),
-  );
-  const values: Values<string> = {};
-  const controls = specs.map(([name, { when, ...spec }]) => {
-    const shown = !when || Boolean(when(typed));
-    const value = (shown && typed[name]) || "";
-    values[name] = spec.type === "password" || spec.type === "textarea" ? value : value.trim();
-    const onChange = (text: string) => setEdits((before) => ({ ...before, [name]: text }));
-    return shown && <Field key={name} {...spec} name={name} value={value} onChange={onChange} />;
+function useFields<F extends Fields>(fields: F | undefined, error: unknown) {
+  const [edits, setEdits] = useState<Record<string, FieldValue>>({});
+  const { shown, input, values } = readFields(fields, edits);
+  const named = error instanceof FieldError ? error.field : "";
+  const [invalid] =
+    shown.find(([name, spec]) => name === named || spec.errorsOf?.includes(named)) ?? [];
+  const controls = shown.map(([name, { when: _, errorsOf: __, ...spec }]) => {
+    const onChange = (value: FieldValue) => setEdits((before) => ({ ...before, [name]: value }));
+    const props = { ...spec, name, value: input[name], onChange } as FieldProps;
+    return (
+      <Field key={name} {...props} error={name === invalid && <Text>{errorText(error)}</Text>} />
+    );
   });
-  return { values: values as Values<K>, controls };
+  return { values, controls, invalid };
 }
 
 /** The input stays after an error. Every submission refreshes the data on the screen. */
-export function Form<K extends string = never>(props: FormProps<K>) {
+export function Form<const F extends Fields>(props: FormProps<F>) {
   const { submit, danger, method, confirm, command, onClose, children } = props;
-  const { values, controls } = useValues(props.fields);
   const { busy, progress, error, result, start, stop } = useSubmission(props);
+  const { values, controls, invalid } = useFields(props.fields, error);
   const [confirmation, setConfirmation] = useState("");
   if (result) {
     return (
@@ -149,7 +153,7 @@ export function Form<K extends string = never>(props: FormProps<K>) {
         </div>
       )}
       {progress && <p role="status">{progress}</p>}
-      <ErrorNotice error={error} />
+      {!invalid && <ErrorNotice error={error} />}
       <div className="form-buttons">
         {busy && progress && <Button onClick={stop}>Stop</Button>}
         {onClose && (

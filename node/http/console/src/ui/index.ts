@@ -4,6 +4,7 @@ export * from "./Dialog";
 export * from "./ExportButton";
 export * from "./Field";
 export * from "./Form";
+export * from "./fieldSpecs";
 export * from "./layout";
 export * from "./links";
 export * from "./Notice";

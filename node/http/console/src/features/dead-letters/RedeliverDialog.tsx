@@ -99,7 +99,7 @@ export function RedeliverDialog({ selection }: { selection: KeptSelection }) {
                 key={name}
                 type="checkbox"
                 label={`Include ${text}${skipped ? ` (${count(skipped)})` : ""}`}
-                value={include.includes(name) ? "on" : ""}
+                value={include.includes(name)}
                 onChange={(on) =>
                   setInclude(on ? [...include, name] : include.filter((one) => one !== name))
                 }

@@ -1,16 +1,16 @@
 import { ConsoleSession_Kind as Kind, Sessions } from "@proto/accounts_pb";
 import { read, refresh, useSession } from "@/api";
 import { href, navigate } from "@/lib";
-import { type FieldSpec, Form } from "@/ui";
+import { Form, type TextSpec } from "@/ui";
 
-export const PASSWORD: FieldSpec = {
+export const PASSWORD: TextSpec = {
   label: "Password",
   type: "password",
   autoComplete: "current-password",
   required: true,
 };
 
-export const CODE: FieldSpec = {
+export const CODE: TextSpec = {
   label: "Code",
   inputMode: "numeric",
   autoComplete: "one-time-code",

@@ -1,12 +1,12 @@
 import { ListFilter, X } from "lucide-react";
 import type { ReactNode } from "react";
 import { here, navigate } from "@/lib";
-import { Action, type FieldSpec, Text } from "@/ui";
+import { Action, Text, type TextSpec } from "@/ui";
 import type { Conditions } from "./filter";
 import "./queue.css";
 
 interface FilterBarProps {
-  fields: Record<string, FieldSpec>;
+  fields: Record<string, TextSpec>;
   conditions: Conditions;
   /** Throws if the input is wrong. */
   check: (conditions: Conditions) => unknown;

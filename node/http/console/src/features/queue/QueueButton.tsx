@@ -119,8 +119,8 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
         holdfast(`queue ${skipScheduled ? "flush" : verb}`, byId ? mail : [], {
           ...(byId ? {} : optionsOf(mail)),
           ...values,
-          purge: Boolean(purge),
-          "include-quarantined": Boolean(quarantined),
+          purge,
+          "include-quarantined": quarantined,
         })
       }
       run={async ({ via, reason, purge, quarantined }, { progress, signal }) => {
@@ -137,8 +137,8 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
           ...selection,
           reason,
           toDestination: via,
-          purge: Boolean(purge),
-          includeQuarantined: Boolean(quarantined),
+          purge,
+          includeQuarantined: quarantined,
           asOf: counted?.asOf,
         };
         const sum = await tally((cursor, { messages }) => {

@@ -1,6 +1,6 @@
-import type { FieldSpec } from "@/ui";
+import type { TextSpec } from "@/ui";
 
-export const QUEUE_FIELDS: Record<string, FieldSpec> = {
+export const QUEUE_FIELDS: Record<string, TextSpec> = {
   destination: { label: "Destination", placeholder: "big.example or .big.example" },
   "next-hop": { label: "Next hop", placeholder: "mx1.big.example" },
   recipient: { label: "Recipient", placeholder: "Address or @domain" },

@@ -24,19 +24,19 @@ export function AddToken({ accounts }: { accounts: Account[] }) {
           type: "number",
           min: 1,
           max: 3650,
-          initial: "90",
+          initial: 90,
           required: true,
           half: true,
         },
         comment: { label: "Used for", maxLength: 200 },
       }}
       command={({ name, days, comment }) =>
-        holdfast("admin token", [name], { expires: `${days}d`, note: comment })
+        holdfast("admin token", [name], { expires: days && `${days}d`, note: comment })
       }
-      run={async ({ days, ...rest }) => {
+      run={async ({ days = 0, ...rest }) => {
         const { token } = await change(accountTokenAdd, {
           ...rest,
-          lifetimeSeconds: BigInt(Number(days) * 86_400),
+          lifetimeSeconds: BigInt(days * 86_400),
         });
         return (
           <>

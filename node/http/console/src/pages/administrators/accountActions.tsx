@@ -4,11 +4,11 @@ import { Plus } from "lucide-react";
 import { change, roleName } from "@/api";
 import { invitationRoute } from "@/features/login/LoginForm";
 import { holdfast } from "@/lib";
-import { Action, Copyable, type FieldSpec, REASON, Text, Time } from "@/ui";
+import { Action, Copyable, REASON, Text, type TextSpec, Time } from "@/ui";
 
 const { accountAdd, accountChange, accountReset, accountRemove } = Accounts.method;
 
-const ROLE: FieldSpec = {
+const ROLE: TextSpec = {
   label: "Role",
   options: {
     viewer: "Viewer: reads status, queue and history",
@@ -52,7 +52,7 @@ export function AddAccount() {
       command={({ name, role, noPassword, reason }) =>
         holdfast("admin add", [name || "NAME"], {
           role,
-          "no-password": !!noPassword,
+          "no-password": noPassword,
           reason,
         })
       }
@@ -60,7 +60,7 @@ export function AddAccount() {
         const { invitation } = await change(accountAdd, {
           name,
           role: roleOf(role),
-          noPassword: !!noPassword,
+          noPassword,
           reason,
         });
         return invitation ? <Invitation name={name} link={invitation} /> : `Added ${name}.`;

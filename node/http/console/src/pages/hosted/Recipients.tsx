@@ -39,14 +39,14 @@ function EditList({ domain, add, first }: { domain: string; add?: boolean; first
       }}
       command={({ addresses, force, reason }) =>
         holdfast(`recipients ${verb.toLowerCase()}`, listOf(addresses), {
-          force: Boolean(force),
+          force,
           reason,
         })
       }
       run={async ({ addresses, force, reason }) => {
         const { problems, added, removed, confirmationsEnded } = await change(method, {
           addresses: listOf(addresses),
-          force: Boolean(force),
+          force,
           reason,
         });
         if (problems.length > 0) throw new Error(problems.map(({ text }) => text).join("\n"));

@@ -79,11 +79,9 @@ export function RemoveDomain({ domain, state }: { domain: string; state: HostedD
         reason: REASON,
         force: { label: "Remove it even if mail is queued", type: "checkbox" },
       }}
-      command={({ reason, force }) =>
-        holdfast("hosted remove", [domain], { reason, force: Boolean(force) })
-      }
+      command={({ reason, force }) => holdfast("hosted remove", [domain], { reason, force })}
       run={async ({ reason, force }) => {
-        await change(hostedRemove, { domains: [domain], reason, force: Boolean(force) });
+        await change(hostedRemove, { domains: [domain], reason, force });
         navigate(href("hosted"));
         return `Removed ${domain}.`;
       }}

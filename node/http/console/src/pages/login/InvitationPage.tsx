@@ -3,7 +3,7 @@ import { useEffect, useState } from "react";
 import { read, roleName } from "@/api";
 import { CODE, enterConsole, PASSWORD } from "@/features/login/LoginForm";
 import { href } from "@/lib";
-import { Copyable, ErrorNotice, Form, Loading } from "@/ui";
+import { Copyable, ErrorNotice, FieldError, Form, Loading } from "@/ui";
 import { QrCode } from "./QrCode";
 
 function Enrolment({ token, invitation }: { token: string; invitation: InvitationShowResponse }) {
@@ -39,7 +39,7 @@ function Enrolment({ token, invitation }: { token: string; invitation: Invitatio
         enrol: {
           label: hasTotp ? "Replace my authenticator app" : "Use an authenticator app",
           type: "checkbox",
-          initial: hasTotp ? "" : "on",
+          initial: !hasTotp,
           when: () => !mustEnrol,
         },
         code: {
@@ -51,7 +51,7 @@ function Enrolment({ token, invitation }: { token: string; invitation: Invitatio
         },
       }}
       run={async ({ password, again, enrol, code }) => {
-        if (password !== again) throw new Error("The two passwords differ.");
+        if (password !== again) throw new FieldError("again", "The two passwords differ.");
         const totp = mustEnrol || enrol ? { totpSecret, code } : {};
         await read(
           Sessions.method.invitationAccept,

@@ -69,7 +69,7 @@ export function SendDialog({ draft }: { draft: Draft }) {
           when: () => invalid && valid,
         },
       }}
-      command={({ skip }) => commandOf(draft, { "skip-invalid": Boolean(skip) })}
+      command={({ skip }) => commandOf(draft, { "skip-invalid": skip })}
       run={run}
     >
       <Loaded query={query}>

@@ -7,7 +7,8 @@ import { ShownOnce } from "./userActions";
 
 const { apiKeyAdd, apiKeyList, apiKeyRemove } = ApiKeys.method;
 
-const checked = (boxes: Record<string, string>) => Object.keys(boxes).filter((name) => boxes[name]);
+const checked = (boxes: Record<string, boolean>) =>
+  Object.keys(boxes).filter((name) => boxes[name]);
 
 export function AddApiKey({ user }: { user: string }) {
   return (
@@ -18,7 +19,7 @@ export function AddApiKey({ user }: { user: string }) {
       method={apiKeyAdd}
       fields={{
         comment: { label: "Used for", maxLength: 200 },
-        send: { label: "May send mail", type: "checkbox", initial: "on" },
+        send: { label: "May send mail", type: "checkbox", initial: true },
         events: { label: "May read events", type: "checkbox" },
         suppressions: { label: "May manage suppressions", type: "checkbox" },
       }}

@@ -41,11 +41,11 @@ function SuspendDialog({ name }: { name: string }) {
         hold: {
           label: `Also hold its queued mail${counted ? ` (now ${amount(counted)})` : ""}`,
           type: "checkbox",
-          initial: "on",
+          initial: true,
         },
       }}
       command={({ reason, hold }) =>
-        holdfast("user pause", [name], { "hold-queued": !!hold, reason })
+        holdfast("user pause", [name], { "hold-queued": hold, reason })
       }
       run={async ({ reason, hold }, { progress, signal }) => {
         await change(userStop, { name, reason });

@@ -7,14 +7,14 @@ const before = {
   ...rightsText(),
   senders: "@a.example",
   limit: "10/1h",
-  size: "5",
-  connections: "2",
+  size: 5,
+  connections: 2,
 };
 const options = (edits: Partial<RightsText>) =>
   holdfast("user change", [], rightsOptions(rightsChange(before, { ...before, ...edits })));
 
 test("only edited fields are sent", () => {
-  assert.equal(options({ size: "0.5" }), "holdfast user change --message-bytes-max 524288");
+  assert.equal(options({ size: 0.5 }), "holdfast user change --message-bytes-max 524288");
 });
 
 test("an emptied field lifts its restriction", () => {

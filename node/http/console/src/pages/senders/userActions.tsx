@@ -3,7 +3,7 @@ import { Pencil, Plus } from "lucide-react";
 import { change } from "@/api";
 import { holdfast, href, navigate, parseDuration } from "@/lib";
 import { Action, Copyable, type FieldSpec, Notice, REASON, Text } from "@/ui";
-import { type RightsText, rightsChange, rightsOptions, rightsText } from "./rights";
+import { type RightsText, rightsChange, rightsOptions, rightsText, SIZE_MAX } from "./rights";
 
 const { userAdd, userChange, userPassword, userRemove } = Users.method;
 
@@ -36,7 +36,7 @@ export function ShownOnce({
   );
 }
 
-function rightsFields(now: RightsText): Record<keyof RightsText, FieldSpec> {
+function rightsFields(now: RightsText) {
   const limit = { half: true, placeholder: "No limit" };
   return {
     senders: {
@@ -63,7 +63,10 @@ function rightsFields(now: RightsText): Record<keyof RightsText, FieldSpec> {
       label: "Message size (MiB)",
       initial: now.size,
       placeholder: "As in the policy",
-      pattern: "\\d{1,4}(\\.\\d+)?",
+      type: "number",
+      min: 0,
+      max: SIZE_MAX,
+      step: "any",
     },
     connections: {
       ...limit,
@@ -75,7 +78,7 @@ function rightsFields(now: RightsText): Record<keyof RightsText, FieldSpec> {
     },
     // The API can replace a contact, but not remove it.
     contact: { label: "Contact", initial: now.contact, required: now.contact !== "", half: true },
-  };
+  } satisfies Record<keyof RightsText, FieldSpec>;
 }
 
 export function AddUser() {

@@ -22,9 +22,9 @@ export function AddKey({ domain }: { domain?: string }) {
           hint: "Of the From addresses.",
         },
         selector: { label: "Selector", placeholder: "Automatic", half: true },
-        ed25519: {
+        algorithm: {
           label: "Algorithm",
-          options: { "": "RSA, 2048 bits", on: "Ed25519, in addition to RSA" },
+          options: { rsa: "RSA, 2048 bits", ed25519: "Ed25519, in addition to RSA" },
           half: true,
         },
         cnameZone: {
@@ -33,15 +33,15 @@ export function AddKey({ domain }: { domain?: string }) {
         },
         reason: REASON,
       }}
-      command={({ domain, cnameZone, ed25519, ...rest }) =>
+      command={({ domain, cnameZone, algorithm, ...rest }) =>
         holdfast("dkim add", [domain || "DOMAIN"], {
           cname: cnameZone,
-          ed25519: !!ed25519,
+          ed25519: algorithm === "ed25519",
           ...rest,
         })
       }
-      run={async (values) => {
-        const { key } = await change(dkimAdd, { ...values, ed25519: !!values.ed25519 });
+      run={async ({ algorithm, ...values }) => {
+        const { key } = await change(dkimAdd, { ...values, ed25519: algorithm === "ed25519" });
         navigate(to.sendingDomain(key?.domain ?? values.domain));
         return "Created the key. Publish its DNS record.";
       }}

@@ -148,8 +148,8 @@ export default function SuppressionsPage() {
         <Field
           type="checkbox"
           label="Include lifted and expired"
-          value={params.inactive ?? ""}
-          onChange={(inactive) => navigate(here({ inactive }))}
+          value={request.inactive}
+          onChange={(on) => navigate(here({ inactive: on ? "on" : undefined }))}
         />
         <LiftMatching selection={selection} />
       </div>

@@ -3,7 +3,7 @@ import { type Webhook, WebhookSettingsSchema, Webhooks } from "@proto/webhook_pb
 import { Plus } from "lucide-react";
 import { change } from "@/api";
 import { holdfast, splitList } from "@/lib";
-import { Action, Copyable, Notice, REASON, type Values } from "@/ui";
+import { Action, Copyable, type Fields, Notice, REASON, type Values } from "@/ui";
 
 const { webhookAdd, webhookUpdate } = Webhooks.method;
 
@@ -44,8 +44,8 @@ function fieldsOf(settings = create(WebhookSettingsSchema)) {
     allow_http: {
       label: "Allow unencrypted HTTP to other machines",
       type: "checkbox",
-      initial: settings.allowHttp ? "on" : "",
-      when: ({ url }: Values<string>) => url?.startsWith("http:"),
+      initial: settings.allowHttp,
+      when: ({ url }) => String(url).startsWith("http:"),
     },
     types: {
       label: "Events",
@@ -55,18 +55,18 @@ function fieldsOf(settings = create(WebhookSettingsSchema)) {
     },
     user: { label: "Sender", initial: settings.user, placeholder: "All", half: true },
     stream: { label: "Stream", initial: settings.stream, placeholder: "All", half: true },
-  } as const;
+  } satisfies Fields;
 }
 
 /** The keys are the names of the fields in WebhookSettings. */
-type Typed = Values<keyof ReturnType<typeof fieldsOf>>;
+type Typed = Values<ReturnType<typeof fieldsOf>>;
 
 function settingsOf({ url, allow_http, types, user, stream }: Typed) {
-  return { url, allowHttp: Boolean(allow_http), types: splitList(types), user, stream };
+  return { url, allowHttp: allow_http, types: splitList(types), user, stream };
 }
 
 function optionsOf({ allow_http, types, user, stream }: Typed) {
-  return { "allow-http": Boolean(allow_http), types: splitList(types).join(), user, stream };
+  return { "allow-http": allow_http, types: splitList(types).join(), user, stream };
 }
 
 export function AddWebhook() {
@@ -107,7 +107,7 @@ export function EditWebhook({ webhook: { name, settings } }: { webhook: Webhook 
 
   function command({ reason, ...typed }: Typed & { reason: string }) {
     // A list passes an empty value on.
-    const option = (key: keyof Typed, value = typed[key]) =>
+    const option = (key: keyof Typed, value = String(typed[key])) =>
       changed(typed).includes(key) && [value];
     return holdfast("webhook change", [name], {
       url: option("url"),
