@@ -192,7 +192,7 @@ class Job:
 
 
 class BehindNat(Job):
-    def desk(self, command: str) -> str:
+    def workstation(self, command: str) -> str:
         return self.site.run("workstation", command, noted=True)
 
     def three_nodes_are_installed(self) -> str:
@@ -210,22 +210,22 @@ class BehindNat(Job):
         return "with private peer addresses"
 
     def each_change_is_one_edit(self) -> None:
-        self.desk("holdfast context use prod && holdfast export > cluster.textproto && echo 'a password' > password")
+        self.workstation("holdfast context use prod && holdfast export > cluster.textproto && echo 'a password' > password")
         self.site.rename("relay3.example.com", "mx3.example.com")
         for edit, options in (
                 ('/^policy {/a trusted_networks: "10.1.0.0/16"', ""),
                 ("s/:7443/:8443/", " --adopt"),
                 ('s/hostname: "relay3/hostname: "mx3.example.com" renamed_from: "relay3/', " --ca ca"),
                 ('1i users { name: "crm" password { file: "password" } senders: "@example.com" }', "")):
-            self.desk(f"sed -i '{edit}' cluster.textproto")
-            expect(" made" in self.desk(f"holdfast apply cluster.textproto{options}"), f"no change by {edit}")
+            self.workstation(f"sed -i '{edit}' cluster.textproto")
+            expect(" made" in self.workstation(f"holdfast apply cluster.textproto{options}"), f"no change by {edit}")
 
     def the_same_host_is_replaced_twice(self) -> None:
         for _ in range(2):
             self.site.note("(relay1 is destroyed; a clean machine gets its name and address.)\n")
             self.site.boot("relay1")
             for _, command in commands_of(self.site, "Replace a lost node")[:2]:
-                self.desk(command)
+                self.workstation(command)
             self.site.run("workstation", ": </dev/tcp/relay1.example.com/8443")
 
     def there_is_no_warning_and_no_difference(self) -> None:
@@ -233,7 +233,7 @@ class BehindNat(Job):
             return self.site.run("workstation", "holdfast doctor --problems || :")
         wait_until(lambda: " 0 failures, 0 warnings" in problems(), SECONDS, problems, poll=5)
         for command in ("cluster status", "doctor", "apply cluster.textproto --dry-run"):
-            self.desk(f"holdfast {command}")
+            self.workstation(f"holdfast {command}")
 
 
 def run_steps(counter: cases.Cases, site: Site, role: str) -> bool:
