@@ -42,6 +42,7 @@ struct ConfigProblem {
   int column = 0;
   std::string text;
   ProblemKind kind = ProblemKind::kMistake;
+  std::string missing_secret = {};  // Its name, if PolicyReadOptions::secrets lacks it.
 
   // "file:line:column: text", with "warning: " before the text of one.
   std::string ToString(std::string_view file) const;

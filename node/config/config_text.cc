@@ -270,13 +270,14 @@ ConfigProblem ConfigScope::PlaceOf(const FieldDescriptor* field, int index) cons
   return {line_, column_, {}};
 }
 
-void ConfigScope::Note(ProblemKind kind, std::string_view field, int index,
-                       const std::string& text) const {
+void ConfigScope::Note(ProblemKind kind, std::string_view field, int index, const std::string& text,
+                       std::string_view missing_secret) const {
   if (problems_->size() >= kProblemsMax) return;
   const FieldDescriptor* const descriptor = Field(field);
   ConfigProblem problem = PlaceOf(descriptor, descriptor->is_repeated() ? std::max(index, 0) : -1);
   problem.text = text + OddityOf(descriptor, index);
   problem.kind = kind;
+  problem.missing_secret = missing_secret;
   problems_->push_back(std::move(problem));
 }
 

@@ -56,7 +56,8 @@ class ConfigScope {
   void ProblemAt(std::string_view field, int index, const std::string& text) const {
     Note(ProblemKind::kMistake, field, index, text);
   }
-  void Note(ProblemKind kind, std::string_view field, int index, const std::string& text) const;
+  void Note(ProblemKind kind, std::string_view field, int index, const std::string& text,
+            std::string_view missing_secret = {}) const;
 
   // Empty when absent. Problems: not UTF-8, control characters.
   std::string Text(std::string_view field, int index = -1) const;

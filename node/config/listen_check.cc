@@ -131,13 +131,16 @@ std::vector<ListenAddress> ListenAddressesOf(const NodeSettings& node) {
 }
 
 absl::Status CheckListenAddresses(const NodeSettings& settings, const NodeSettings* running) {
-  for (const ListenAddress& wanted : ListenAddressesOf(settings)) {
-    const std::string why = WhyNotBindable(wanted, running);
-    if (why.empty()) continue;
-    return MakeStatus(absl::StatusCode::kUnavailable, "{}: cannot listen on {}: {}", wanted.setting,
-                      wanted.address.ToString(), why);
-  }
+  for (const ListenAddress& wanted : ListenAddressesOf(settings))
+    HOLDFAST_RETURN_IF_ERROR(CheckListenAddress(wanted, running));
   return absl::OkStatus();
+}
+
+absl::Status CheckListenAddress(const ListenAddress& wanted, const NodeSettings* running) {
+  const std::string why = WhyNotBindable(wanted, running);
+  if (why.empty()) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kUnavailable, "{}: cannot listen on {}: {}", wanted.setting,
+                    wanted.address.ToString(), why);
 }
 
 absl::Status AsBindFailure(absl::Status status) {

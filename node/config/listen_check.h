@@ -24,6 +24,8 @@ std::vector<ListenAddress> ListenAddressesOf(const NodeSettings& node);
 // `running`: the settings of a node that will release its ports first, or nullptr. With them, a
 // new low port is also refused if the next start will have no more privileges than the caller.
 absl::Status CheckListenAddresses(const NodeSettings& settings, const NodeSettings* running);
+// The same for one address.
+absl::Status CheckListenAddress(const ListenAddress& wanted, const NodeSettings* running);
 
 // Marks the error of a real bind, after which the supervisor must start the node again.
 absl::Status AsBindFailure(absl::Status status);

@@ -27,7 +27,8 @@ std::string RequiredSecret(const ConfigScope& scope, std::string_view field,
   }
   if (options.secrets && !options.secrets->contains(name)) {
     scope.Note(options.is_earlier ? ProblemKind::kWarning : ProblemKind::kMistake, field, -1,
-               format("there is no secret `{0}`; create it with `holdfast secret set {0}`", name));
+               format("there is no secret `{0}`; create it with `holdfast secret set {0}`", name),
+               name);
   }
   return name;
 }

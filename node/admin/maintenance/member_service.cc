@@ -139,19 +139,16 @@ class MemberService final : public AdminMethods<admin::Members> {
     if (parts_.policy.Current()->RouteFor("example.invalid", "postmaster@" + domain).kind !=
         NextHopKind::kMx)
       return;
-    DomainFacts facts;
-    facts.domain = domain;
-    for (const Finding& one : CheckDomain(facts, identity, parts_.clock.Now(), dns)) {
-      if (one.subject != "SPF" || one.verdict != Verdict::kFail) continue;
-      admin::DomainReport& report = *response->add_domains();
-      report.set_domain(domain);
-      report.set_verdict(std::string(ToString(one.verdict)));
-      admin::DomainFinding& finding = *report.add_findings();
-      finding.set_verdict(report.verdict());
-      finding.set_subject(one.subject);
-      finding.set_text(one.text);
-      for (const DnsRecord& record : one.publish) *finding.add_publish() = DomainRecordOf(record);
-    }
+    const Finding one = CheckSpfOfNodes(domain, identity, dns);
+    if (one.verdict != Verdict::kFail) return;
+    admin::DomainReport& report = *response->add_domains();
+    report.set_domain(domain);
+    report.set_verdict(std::string(ToString(one.verdict)));
+    admin::DomainFinding& finding = *report.add_findings();
+    finding.set_verdict(report.verdict());
+    finding.set_subject(one.subject);
+    finding.set_text(one.text);
+    for (const DnsRecord& record : one.publish) *finding.add_publish() = DomainRecordOf(record);
   }
 
   absl::Status CheckJoin(const AdminCall&, const admin::JoinCheckRequest& request,

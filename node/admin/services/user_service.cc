@@ -306,7 +306,8 @@ absl::Status UserService::Change(const AdminCall& call, const admin::UserChangeR
                                  admin::UserChangeResponse* response) {
   HOLDFAST_ASSIGN_OR_RETURN(OpenUser open, Open(request.name()));
   const admin::UserRights& rights = request.rights();
-  if (rights.ByteSizeLong() == 0 && !request.any_sender() && !request.any_network()) {
+  if (rights.ByteSizeLong() == 0 && !request.any_sender() && !request.any_network() &&
+      !request.no_contact()) {
     return absl::InvalidArgumentError(
         "nothing to change: give senders, networks, limits or a contact");
   }
@@ -317,6 +318,7 @@ absl::Status UserService::Change(const AdminCall& call, const admin::UserChangeR
   }
   if (request.any_sender()) open.user.clear_senders();
   if (request.any_network()) open.user.clear_networks();
+  if (request.no_contact()) open.user.clear_contact();
   HOLDFAST_RETURN_IF_ERROR(TakeRights(rights, &open.user));
   FillRights(open.user, response->mutable_rights());
   return Write(call, std::move(open));

@@ -595,6 +595,12 @@ std::vector<Finding> CheckDomain(const DomainFacts& facts, ClusterIdentity ident
   return findings;
 }
 
+Finding CheckSpfOfNodes(const std::string& domain, ClusterIdentity identity, smtp::DnsNotes& dns) {
+  DomainFacts facts;
+  facts.domain = domain;
+  return Spf(facts, WithNamedAddresses(std::move(identity), dns), dns);
+}
+
 bool WantsMtaStsPolicy(const std::string& domain, const ClusterIdentity& identity,
                        smtp::DnsNotes& dns) {
   if (OurMxOf(domain, identity, dns).empty()) return false;

@@ -110,6 +110,8 @@ bool IsQualifiedName(const std::string& name);
 
 std::vector<Finding> CheckDomain(const DomainFacts& facts, ClusterIdentity identity, absl::Time now,
                                  smtp::DnsNotes& dns);
+// Only its check of SPF, for mail that the nodes deliver directly from their own addresses.
+Finding CheckSpfOfNodes(const std::string& domain, ClusterIdentity identity, smtp::DnsNotes& dns);
 // Whether the domain has a policy and this cluster is its MX. `dns` as for CheckDomain().
 bool WantsMtaStsPolicy(const std::string& domain, const ClusterIdentity& identity,
                        smtp::DnsNotes& dns);

@@ -17,7 +17,14 @@
 namespace holdfast::cli {
 namespace {
 
-using Details = std::vector<std::string>;
+// From this level on, all nodes know UserChangeRequest.no_contact.
+constexpr uint32_t kNoContactLevel = 5;
+
+struct FieldChange {
+  std::string field;
+  std::string text;  // Has no secret.
+};
+using Details = std::vector<FieldChange>;
 
 // Entries by their first field.
 template <typename Item>
@@ -55,7 +62,7 @@ std::string FieldText(const google::protobuf::Message& entry,
 
 // Skips references to secrets, and the first field: the name, or ACME's `accept_terms`.
 Details Differences(const google::protobuf::Message& have, const google::protobuf::Message& want) {
-  Details lines;
+  Details changes;
   for (int i = 1; i < want.GetDescriptor()->field_count(); ++i) {
     const auto* const field = want.GetDescriptor()->field(i);
     if (field->message_type() != nullptr) continue;
@@ -64,22 +71,25 @@ Details Differences(const google::protobuf::Message& have, const google::protobu
     if (before == after) continue;
     // A webhook's URL may contain a token, and certificates are long.
     const bool is_hidden = field->name() == "url" || field->name() == "authority";
-    lines.push_back(is_hidden ? format("{}: (new value)", field->name())
-                              : format("{}: {} -> {}", field->name(), before, after));
+    changes.push_back(
+        {field->name(), is_hidden ? "(new value)" : format("{} -> {}", before, after)});
   }
-  return lines;
+  return changes;
 }
 
 bool IsGiven(const config::SecretReference& reference) {
   return reference.has_file() || reference.has_env();
 }
 
-// The name in the policy reader's complaint about a missing secret; empty for other problems.
-std::string MissingSecretIn(std::string_view problem) {
-  constexpr std::string_view kStart = "there is no secret `";
-  if (!problem.starts_with(kStart)) return "";
-  problem.remove_prefix(kStart.size());
-  return std::string(problem.substr(0, problem.find('`')));
+// The places where `policy` names a secret that `entries` lack.
+std::vector<node::ConfigProblem> MissingSecrets(std::string_view policy,
+                                                const config::ClusterFile& entries) {
+  std::set<std::string> names;
+  for (const config::SecretEntry& one : entries.secrets()) names.insert(one.name());
+  auto problems =
+      node::ReadPolicy(policy, {.in_force = true, .secrets = std::move(names)}).problems;
+  std::erase_if(problems, [](const auto& one) { return one.missing_secret.empty(); });
+  return problems;
 }
 
 bool HasNoSettings(std::string_view policy) {
@@ -136,16 +146,19 @@ class Planner {
     step.change.set_action(action);
     step.change.set_kind(kind);
     step.change.set_name(name);
-    step.change.mutable_details()->Assign(details.begin(), details.end());
+    for (const FieldChange& one : details) AddDetail(format("{}: {}", one.field, one.text));
     step.place = file_.At(entry, "", std::string(Trimmed(format("{} {} {}", action, kind, name))));
   }
 
-  // The value that a field refers to. Adds a line to `details`.
+  // Adds a line to the description of the last step.
+  void AddDetail(std::string line) { plan_.steps.back().change.add_details(std::move(line)); }
+
+  // The value that a field refers to. Adds the field to `details`.
   std::string Secret(const Block& entry, const std::string& field, SecretKind kind,
                      Details& details) {
     const auto& reference = static_cast<const config::SecretReference&>(
         entry.GetReflection()->GetMessage(entry, entry.GetDescriptor()->FindFieldByName(field)));
-    details.push_back(field + ": (new value)");
+    details.push_back({field, "(new value)"});
     if (!IsGiven(reference)) {
       Problem(
           entry, field,
@@ -197,9 +210,14 @@ class Planner {
   void PlanPolicy(const admin::PolicyDiffResponse& diff) {
     // The policy in force may have what a new one may not, such as a date that has passed.
     if (Trimmed(policy_) == Trimmed(state_.policy.policy_text())) return;
+    // The node does not know the secrets that earlier steps add, and reports each use of one.
     const ByName secrets(want_.secrets());
+    std::set<std::pair<int64_t, int64_t>> uses;
+    for (const node::ConfigProblem& one : MissingSecrets(file_.policy_in_place(), have_)) {
+      if (secrets.Has(one.missing_secret)) uses.emplace(one.line, one.column);
+    }
     for (const admin::PolicyProblem& one : diff.problems()) {
-      if (secrets.Has(MissingSecretIn(one.text()))) continue;  // An earlier step sets it.
+      if (uses.erase({one.line(), one.column()}) > 0) continue;
       plan_.problems.push_back(one.line() == 0 ? file_.At(want_, "policy", one.text())
                                                : node::ConfigProblem{static_cast<int>(one.line()),
                                                                      static_cast<int>(one.column()),
@@ -213,12 +231,14 @@ class Planner {
     request.set_policy_text(policy_);
     request.set_expected_version(diff.from_version());
     request.set_comment(options_.reason);
-    const Details lines = absl::StrSplit(diff.diff(), '\n', absl::SkipEmpty());
-    Step("change", "policy", "", want_.policy(), request, lines);
+    Step("change", "policy", "", want_.policy(), request);
+    for (const auto line : absl::StrSplit(diff.diff(), '\n', absl::SkipEmpty()))
+      AddDetail(std::string(line));
   }
 
   void PlanEntry(config::UserEntry have, const config::UserEntry& want, bool is_new) {
-    if (want.contact().empty()) have.clear_contact();  // The API cannot remove it.
+    if (want.contact().empty() && state_.cluster.feature_level() < kNoContactLevel)
+      have.clear_contact();
     Details details = Differences(have, want);
     auto rights = RequestFrom<admin::UserRights>(want);
     rights.set_limit(want.rate_limit().empty() ? "none" : want.rate_limit());
@@ -235,6 +255,7 @@ class Planner {
       *request.mutable_rights() = rights;
       request.set_any_sender(want.senders().empty());
       request.set_any_network(want.networks().empty());
+      request.set_no_contact(want.contact().empty() && !have.contact().empty());
       Step("change", "user", want.name(), want, request, std::exchange(details, {}));
     }
     if (!SetsAgain(want.password())) return;
@@ -256,7 +277,7 @@ class Planner {
       admin::DkimAddRequest request;
       request.set_domain(domain);
       request.set_ed25519(true);
-      Step("change", "dkim", domain, want, request, {"ed25519: false -> true"});
+      Step("change", "dkim", domain, want, request, {{"ed25519", "false -> true"}});
     }
   }
 
@@ -309,7 +330,7 @@ class Planner {
       request.set_secret(Secret(want, "secret", kind, details));
     }
     if (!want.has_basic_auth()) {
-      if (have.has_basic_auth()) details.emplace_back("basic_auth: (none)");
+      if (have.has_basic_auth()) details.push_back({"basic_auth", "(none)"});
     } else if (!have.has_basic_auth() || SetsAgain(want.basic_auth())) {
       request.set_basic_auth(Secret(want, "basic_auth", SecretKind::kBasicAuth, details));
     }
@@ -319,7 +340,7 @@ class Planner {
       *add.mutable_settings() = request.settings();
       return Step("add", "webhook", want.name(), want, add, details);
     }
-    for (const std::string& line : details) request.add_fields(line.substr(0, line.find(':')));
+    for (const FieldChange& one : details) request.add_fields(one.field);
     if (!details.empty()) Step("change", "webhook", want.name(), want, request, details);
   }
 
@@ -352,7 +373,7 @@ class Planner {
       for (const config::AdministratorEntry& want : want_.administrators()) {
         admin::AccessRole role = admin::ACCESS_ROLE_UNSET;
         admin::AccessRole_Parse(absl::AsciiStrToUpper(want.role()), &role);
-        Details details = Differences(have[want.name()], want);
+        const Details details = Differences(have[want.name()], want);
         if (details.empty() || operators != (role == admin::OPERATOR)) continue;
         auto change = RequestFrom<admin::AccountChangeRequest>(want);
         change.set_role(role);
@@ -362,8 +383,8 @@ class Planner {
         }
         auto add = RequestFrom<admin::AccountAddRequest>(change);
         add.set_no_password(true);  // An invitation is a secret.
-        details.push_back("for an invitation: holdfast admin reset " + want.name());
         Step("add", "administrator", want.name(), want, add, details);
+        AddDetail("for an invitation: holdfast admin reset " + want.name());
       }
     }
   }
@@ -400,11 +421,9 @@ class Planner {
   }
 
   void CheckPrunedSecrets() {
-    node::PolicyReadOptions remaining{.in_force = true, .secrets = std::set<std::string>()};
-    for (const config::SecretEntry& one : want_.secrets()) remaining.secrets->insert(one.name());
     const ByName have(have_.secrets());
-    for (const node::ConfigProblem& problem : node::ReadPolicy(policy_, remaining).problems) {
-      const std::string name = MissingSecretIn(problem.text);
+    for (const node::ConfigProblem& problem : MissingSecrets(policy_, want_)) {
+      const std::string& name = problem.missing_secret;
       if (!have.Has(name)) continue;
       Problem(want_, "policy",
               format("--prune would remove a secret that the policy uses; add "

@@ -132,6 +132,25 @@ TEST_F(ApplyPlanTest, PruningSparesWhatIsInUse) {
   }
 }
 
+TEST_F(ApplyPlanTest, APolicyMayUseANewSecretWhateverTheNodesWording) {
+  const std::string policy = "\npolicy { page_login { user: 'a'\n  password_secret: 's' } }";
+  const std::string secret = " secrets { name: 's' value { env: 'long enough' } }";
+  Add(diff_, "diff: '+' problems { line: 3 column: 3 text: 'unknown' }");
+  EXPECT_EQ(Plan(policy), "f:3:3: unknown\n");
+  EXPECT_EQ(Plan(policy + secret), "add secret s;change policy;");
+  Add(diff_, "problems { line: 3 column: 3 text: 'another' }");
+  EXPECT_EQ(Plan(policy + secret), "f:3:3: another\n");
+}
+
+TEST_F(ApplyPlanTest, AContactIsRemovedOnlyIfAllNodesCan) {
+  Add(state_.users, "users { name: 'u' rights { contact: 'Anna' } }");
+  state_.cluster.set_feature_level(4);
+  EXPECT_EQ(Plan("users { name: 'u' }"), "");
+  state_.cluster.set_feature_level(5);
+  ASSERT_EQ(Plan("users { name: 'u' }"), "change user u;");
+  EXPECT_TRUE(std::get<admin::UserChangeRequest>(plan_.steps[0].request).no_contact());
+}
+
 TEST_F(ApplyPlanTest, OnlyForceEmptiesThePolicy) {
   Populate();
   diff_.set_diff("-page_login");

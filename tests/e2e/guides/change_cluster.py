@@ -29,8 +29,8 @@ policy {
   streams { name: "news" kind: BULK }
 }
 secrets { name: "page" value { file: "secret" } expires: "2999-01-31" }
-users { name: "Shop" password { file: "secret" } contact: "Zoë"
-  senders: "@Bücher.test" networks: "127.0.0.1" rate_limit: "10/60m" message_bytes_max: "1M"  # optional
+users { name: "Shop" password { file: "secret" }
+  contact: "Zoë" senders: "@Bücher.test" networks: "127.0.0.1" rate_limit: "10/60m" message_bytes_max: "1M"  # optional
 }
 dkim { domain: "Shop.test." bits: 1024 ed25519: true }
 webhooks { name: "crm" url: "http://127.0.0.1:PORT/" secret { file: "secret" }
