@@ -82,10 +82,20 @@ bool SearchCriteria::Fragment::IsIn(std::string_view folded_text) const {
          (!ascii.empty() && folded_text.find(ascii) != std::string_view::npos);
 }
 
-std::optional<SearchCriteria::Address> SearchCriteria::ReadAddress(std::string_view text) {
+std::optional<SearchCriteria::Address> SearchCriteria::ReadAddress(
+    std::string_view text, const std::vector<TermKind>& kinds) const {
   if (text.empty()) return std::nullopt;
   text = WithoutPastedMarks(text);
-  return Address{ReadTerm(TermKind::kFrom, text).value_or(Term()).text, Fragment::Of(text)};
+  Address address{ReadTerm(TermKind::kFrom, text).value_or(Term()).text, Fragment::Of(text)};
+  // Addresses are not indexed without an extension that begins with a dot.
+  const size_t at = address.exact.rfind('@');
+  const bool by_domain = at != std::string::npos && delimiters_.find('.') != std::string::npos;
+  for (const TermKind kind : kinds) {
+    address.terms.push_back({kind, kind == TermKind::kMessageId
+                                       ? address.part.folded
+                                       : address.exact.substr(by_domain ? at : 0)});
+  }
+  return address;
 }
 
 absl::StatusOr<SearchCriteria> SearchCriteria::Read(const admin::TraceRequest& request,
@@ -97,9 +107,10 @@ absl::StatusOr<SearchCriteria> SearchCriteria::Read(const admin::TraceRequest& r
   criteria.wants_rejections_ =
       request.outcome().empty() ? request.with_rejections() : IsRejection(request.outcome());
   criteria.delimiters_ = delimiters;
-  criteria.to_ = ReadAddress(request.to());
-  criteria.from_ = ReadAddress(request.from());
-  criteria.either_ = ReadAddress(request.address());
+  criteria.to_ = criteria.ReadAddress(request.to(), {TermKind::kTo});
+  criteria.from_ = criteria.ReadAddress(request.from(), {TermKind::kFrom});
+  criteria.either_ = criteria.ReadAddress(request.address(),
+                                          {TermKind::kTo, TermKind::kFrom, TermKind::kMessageId});
   for (const std::optional<Address>& address : {criteria.to_, criteria.from_, criteria.either_}) {
     if (address && address->part.folded.empty()) {
       return absl::InvalidArgumentError("invalid address: it has only blanks");
@@ -143,20 +154,21 @@ absl::Status SearchCriteria::ReadRange(const admin::TraceRequest& request) {
   return absl::OkStatus();
 }
 
+void SearchCriteria::ResolveAddresses(
+    const std::function<bool(const std::vector<Term>&)>& is_indexed) {
+  for (std::optional<Address>* const one : {&to_, &from_, &either_}) {
+    if (!one->has_value()) continue;
+    Address& address = **one;
+    const size_t at = address.exact.rfind('@');
+    const bool is_whole = address.exact == "<>" || address.exact.find('.', at) != std::string::npos;
+    if (!is_whole && !is_indexed(address.terms)) address = {"", address.part};
+  }
+}
+
 std::vector<std::vector<Term>> SearchCriteria::IndexTerms() const {
   std::vector<std::vector<Term>> lists;
-  // Addresses are not indexed without an extension that begins with a dot.
-  const auto term_of = [this](TermKind kind, const Address& address) {
-    const size_t at = address.exact.rfind('@');
-    const bool by_domain = at != std::string::npos && delimiters_.find('.') != std::string::npos;
-    return Term{kind, address.exact.substr(by_domain ? at : 0)};
-  };
-  if (to_ && !to_->exact.empty()) lists.push_back({term_of(TermKind::kTo, *to_)});
-  if (from_ && !from_->exact.empty()) lists.push_back({term_of(TermKind::kFrom, *from_)});
-  if (either_ && !either_->exact.empty()) {
-    lists.push_back({term_of(TermKind::kTo, *either_),
-                     term_of(TermKind::kFrom, *either_),
-                     {TermKind::kMessageId, either_->part.folded}});
+  for (const std::optional<Address>& address : {to_, from_, either_}) {
+    if (address && !address->exact.empty()) lists.push_back(address->terms);
   }
   for (const Term& term : terms_) lists.push_back({term});
   if (!outcome_.empty() && outcome_ != "accepted" && outcome_ != "queued") {

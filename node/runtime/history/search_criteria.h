@@ -1,11 +1,12 @@
 // node/runtime/history/search_criteria.h
 // SearchCriteria is a checked TraceRequest. It says which terms narrow the search, and whether
 // a message matches.
-// Threads: immutable. Pure.
+// Threads: thread-compatible. Pure.
 #pragma once
 
 #include <absl/time/time.h>
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -24,6 +25,10 @@ class SearchCriteria {
   // `request` has passed ExpandQuery(). `delimiters` begin address extensions.
   static absl::StatusOr<SearchCriteria> Read(const admin::TraceRequest& request,
                                              std::string_view delimiters);
+
+  // An address without a dot in its domain may be whole, as root@localhost is, or cut short. It
+  // becomes a part of an address unless the store has a message under one of its terms.
+  void ResolveAddresses(const std::function<bool(const std::vector<Term>&)>& is_indexed);
 
   // A match is indexed under at least one term of each list. There is at least one list.
   std::vector<std::vector<Term>> IndexTerms() const;
@@ -52,9 +57,11 @@ class SearchCriteria {
   struct Address {
     std::string exact;  // As in a Term. Empty: only `part` is known.
     Fragment part;
+    std::vector<Term> terms = {};  // An exact match has one of them.
   };
 
-  static std::optional<Address> ReadAddress(std::string_view text);
+  std::optional<Address> ReadAddress(std::string_view text,
+                                     const std::vector<TermKind>& kinds) const;
   absl::Status ReadRange(const admin::TraceRequest& request);
   bool IsAddress(const Address& wanted, std::string_view address) const;
   bool IsSender(const Address& wanted, const admin::MailEvent& event) const;

@@ -181,6 +181,27 @@ void SetUnkeyed(const QueryWord& word, TraceRequest& request) {
                                                                          : bare;
 }
 
+// Also accepts the words that the console and other mail servers have for an outcome.
+std::string CanonicalOutcome(std::string_view typed) {
+  static constexpr auto kSynonyms = std::to_array<std::pair<std::string_view, std::string_view>>({
+      {"failed", "bounced"},
+      {"bounces", "bounced"},
+      {"waiting", "queued"},
+      {"pending", "queued"},
+      {"sent", "delivered"},
+      {"refused", "rejected"},
+      {"cancelled", "removed"},
+      {"quarantine", "quarantined"},
+      {"complaints", "complained"},
+      {"unsubscribes", "unsubscribed"},
+  });
+  std::string word = absl::StrReplaceAll(smtp::ToLowerAscii(typed), {{"-", "_"}, {" ", "_"}});
+  for (const auto& [synonym, outcome] : kSynonyms) {
+    if (word == synonym) return std::string(outcome);
+  }
+  return word;
+}
+
 }  // namespace
 
 absl::Status UnknownSearchName(std::string_view what, std::string_view word,
@@ -212,7 +233,7 @@ absl::StatusOr<TraceRequest> ExpandQuery(TraceRequest request, absl::Time now) {
       HOLDFAST_RETURN_IF_ERROR(SetKeyed(word, now, request));
     }
   }
-  request.set_outcome(absl::StrReplaceAll(smtp::ToLowerAscii(request.outcome()), {{"-", "_"}}));
+  request.set_outcome(CanonicalOutcome(request.outcome()));
   return request;
 }
 

@@ -31,6 +31,12 @@ TEST(SearchQueryTest, ReadsKeysWordsAndIds) {
   EXPECT_EQ(Expanded("Re: order"), R"(text: "Re order")");
 }
 
+TEST(SearchQueryTest, KnowsTheConsolesWordsForAStatus) {
+  EXPECT_EQ(Expanded("status:Failed"), R"(outcome: "bounced")");
+  EXPECT_EQ(Expanded("status:waiting"), R"(outcome: "queued")");
+  EXPECT_EQ(Expanded(R"(status:"Login failed")"), R"(outcome: "login_failed")");
+}
+
 TEST(SearchQueryTest, RemovesWhatIsPastedWithAnAddress) {
   for (const char* pasted : {"\u00A0a@b.test,", "<MAILTO:a@b.test?subject=x>",
                              "Ann Lee <a@b.test>;", "(a@b.test)", "mailto:a@b.test"}) {

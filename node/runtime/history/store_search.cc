@@ -83,8 +83,11 @@ absl::StatusOr<std::string> SkipToCommon(std::vector<IdCursor>& cursors, std::st
 }  // namespace
 
 absl::StatusOr<admin::TraceResponse> StoreSearch::Run(const HistoryStore& store,
-                                                      const SearchCriteria& criteria,
+                                                      SearchCriteria criteria,
                                                       absl::Duration until) {
+  criteria.ResolveAddresses([&](const std::vector<Term>& terms) {
+    return !store.Cursor(terms, criteria.since()).Below("").value_or("").empty();
+  });
   PageBuilder page(store, criteria);
   if (const std::string& id = criteria.queue_id(); !id.empty()) {
     if (ArrivalOf(id) >= criteria.since() && ArrivalOf(id) < criteria.until()) {

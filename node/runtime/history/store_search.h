@@ -25,8 +25,8 @@ class StoreSearch {
 
   // Sets `messages` or `rejections`, and `next_page_token`: all ids from that one up were examined.
   // `until` is a Clock::SinceBoot(). It makes progress even if that has passed.
-  absl::StatusOr<admin::TraceResponse> Run(const HistoryStore& store,
-                                           const SearchCriteria& criteria, absl::Duration until);
+  absl::StatusOr<admin::TraceResponse> Run(const HistoryStore& store, SearchCriteria criteria,
+                                           absl::Duration until);
 
  private:
   const Clock& clock_;

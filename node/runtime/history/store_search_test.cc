@@ -87,6 +87,18 @@ TEST_F(StoreSearchTest, FindsAliasesAndExtensions) {
   EXPECT_EQ(Find("to:jane@c.test"), "4 2 1 ");
 }
 
+TEST_F(StoreSearchTest, AnAddressThatIsCutShortMatchesAsAPart) {
+  Write(1, "accepted", "jane@lawfirm.test", "sender: 'root@host'");
+  Write(2, "accepted", "root@host.test", "sender: 'mary.jane@lawfirm.test'");
+  for (const char* query :
+       {"jane@lawfirm", "Jane@Law", "jane@lawfirm.", "@lawfirm", "jane@", "\"jane@lawfirm.te\""}) {
+    EXPECT_EQ(Find(query), "2 1 ") << query;
+  }
+  EXPECT_EQ(Find("to:jane@lawfirm") + Find("from:mary.jane@law"), "1 2 ");
+  EXPECT_EQ(Find("root@host") + Find("jane@lawfirm.test"), "1 1 ") << "these are whole";
+  EXPECT_EQ(Find("ane@lawfirm.test"), "") << "that is another person";
+}
+
 TEST_F(StoreSearchTest, SkipsToTheRarerTermAndScansToTheEnd) {
   Write(1, "accepted", "a@big.test", "sender: 'a@partner.test'");
   for (int number = 2; number <= 600; ++number) {

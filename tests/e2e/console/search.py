@@ -49,13 +49,14 @@ def by_what_is_remembered(sample):
     extended = offer(one, f"jane+shop@{DOMAIN}")
     for criteria, expected in (((f"mailto:office@{DOMAIN}",), [aliased]), (("--subject", "日本"), [aliased]),
                                (("--to", f"jane@{DOMAIN}", "from:pat@"), [extended, aliased]),
+                               ((f"office@{DOMAIN.partition('.')[0]}",), [aliased]),
                                (("--to", "+SHOP", "--since", "1h"), [extended]),
                                ((aliased, "--to", "@other.example"), [])):
         expect_equal(ids(two, *criteria), expected, f"{criteria}")
     expect(extended in ids(two), "the latest mail is listed without criteria")
     said = two.cli("trace", aliased).stdout
     expect(f"to jane@{DOMAIN} (sent to office@{DOMAIN})" in said, said)
-    wait_until(lambda: ids(two, 'subject:"winter sale" stream:news status:bounced'), SECONDS, "a mailing", 0.5)
+    wait_until(lambda: ids(two, 'subject:"winter sale" stream:news status:failed'), SECONDS, "a mailing", 0.5)
     said = two.cli("trace", "rita.moreau@postbox.example").stderr
     expect("rita.moreau@postbox.example is suppressed" in said, said)
     for criteria, text in ((("form:pat",), "did you mean `from`?"), (("--status", "bouncd"), "did you mean `bounced`?"),
