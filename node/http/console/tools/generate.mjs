@@ -1,6 +1,8 @@
-// Generates the types of the admin API and of the policy into gen/.
+// Generates the types of the admin API and of the policy into gen/, and the comments of the settings.
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { fromBinary } from "@bufbuild/protobuf";
+import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 
 const root = process.argv[2] ?? "../../..";
 const files = readdirSync(`${root}/proto`)
@@ -11,6 +13,34 @@ const files = readdirSync(`${root}/proto`)
 mkdirSync("gen", { recursive: true });
 execFileSync(
   "protoc",
-  [`-I${root}`, "--plugin=node_modules/.bin/protoc-gen-es", "--es_out=target=ts:gen", ...files],
+  [
+    `-I${root}`,
+    "--plugin=node_modules/.bin/protoc-gen-es",
+    "--es_out=target=ts:gen",
+    "--include_source_info",
+    "--descriptor_set_out=gen/descriptors",
+    ...files,
+  ],
   { stdio: "inherit" },
+);
+
+// The numbers of the fields of descriptor.proto that a location's path consists of.
+const [MESSAGE, ENUM, MEMBER] = [4, 5, 2];
+/** @type {Record<string, string>} */
+const comments = {};
+for (const file of fromBinary(FileDescriptorSetSchema, readFileSync("gen/descriptors")).file) {
+  if (file.package !== "holdfast.config") continue;
+  for (const { path, leadingComments } of file.sourceCodeInfo?.location ?? []) {
+    const [kind, index = -1, part = MEMBER, number = -1] = path;
+    const type = kind === MESSAGE ? file.messageType[index] : kind === ENUM && file.enumType[index];
+    if (!type || part !== MEMBER || !leadingComments) continue;
+    const member = ("field" in type ? type.field : type.value)[number];
+    comments[member ? `${type.name}.${member.name}` : type.name] = leadingComments
+      .replace(/\s+/g, " ")
+      .trim();
+  }
+}
+writeFileSync(
+  "gen/proto/comments.ts",
+  `export const COMMENTS: Record<string, string> = ${JSON.stringify(comments)};\n`,
 );

@@ -52,15 +52,16 @@ export const stories = {
     await user.sees("version", user.scope.getByRole("alert"));
     await page.keyboard.press("Escape");
     await user.sees(/^\+.*theirs\.example/);
-    await user.click("Continue with my draft");
+    await user.click("Add them to my draft");
     await user.click("Review changes");
-    await user.sees(/^-.*theirs\.example/);
+    await user.sees(/^\+.*mine\.example/, user.scope);
     await user.tabTo("Apply");
     await cluster.until(
       async () =>
         (await cluster.cli("policy", "show")).includes('"mine.example" connections_max: 2'),
       "the draft is applied",
     );
+    assert.match(await cluster.cli("policy", "show"), /theirs\.example/);
   },
 
   async "set a secret, which is never shown"({ user, page }) {
@@ -72,6 +73,21 @@ export const stories = {
     assert.doesNotMatch(await page.innerText("body"), /hush/);
     await user.click("Set secret");
     await user.sees("web:olivia", user.row("ses-eu"));
+  },
+};
+
+export const dialogs = {
+  async "discard a draft, and remove a secret"({ user, page, cluster }) {
+    await user.open("policy");
+    await page.getByLabel("Policy text").press("Control+Home");
+    await page.keyboard.insertText("# a draft\n");
+    await user.submit("Discard");
+    await page.getByText("# a draft").waitFor({ state: "hidden" });
+    await cluster.cli("secret", "set", "obsolete", { input: "x" });
+    await user.click("Secrets");
+    await user.submit("Remove", {}, { within: user.row("obsolete") });
+    await cluster.catchUp();
+    assert.doesNotMatch(await cluster.cli("secret", "list"), /obsolete/);
   },
 };
 

@@ -1,8 +1,11 @@
 import { Admin, type PolicyShowResponse } from "@proto/admin_pb";
+import { PolicySchema } from "@proto/config_pb";
 import { Download } from "lucide-react";
 import { lazy } from "react";
 import { useMayCall, useRead } from "@/api";
-import { createStore, download, here, navigate, plural, useDebounced, useParams } from "@/lib";
+import { ApplyDialog, Problems, VersionDiff } from "@/features/policy/Changes";
+import { mergeTexts } from "@/features/policy/rewrite";
+import { createStore, download, plural, useDebounced } from "@/lib";
 import {
   Action,
   Age,
@@ -16,41 +19,29 @@ import {
   Status,
   Text,
 } from "@/ui";
-import { ApplyDialog, Problems, VersionDiff } from "./Changes";
 
 const Editor = lazy(() => import("./Editor"));
 const { policyApply, policyCheck } = Admin.method;
 
-/** The draft outlives the page. `base` is the version from which it began. */
-const drafts = createStore<{ text: string; base: bigint } | undefined>(undefined);
+interface Draft {
+  text: string;
+  /** The version from which it began. */
+  base: bigint;
+  baseText: string;
+}
+
+/** The draft outlives the page. */
+const drafts = createStore<Draft | undefined>(undefined);
 const discard = () => drafts.set(undefined);
 addEventListener("beforeunload", (event) => drafts.get() && event.preventDefault());
 
-/** A setting that another page proposes. */
-function Suggestion({ text, onEdit }: { text: string; onEdit: (text: string) => void }) {
-  const { suggest = "" } = useParams();
-  // Anybody can write a link, so it can only propose a switch.
-  const name = /^(\w+): (true|false)$/.exec(suggest)?.[1];
-  if (!name) return null;
-  const add = () => {
-    const existing = new RegExp(`^${name}: *\\w+`, "m");
-    onEdit(
-      existing.test(text) ? text.replace(existing, suggest) : `${text.trimEnd()}\n${suggest}\n`,
-    );
-    navigate(here({ suggest: undefined }), { replace: true });
-  };
-  return (
-    <Notice
-      title="Suggested setting:"
-      actions={
-        <Button method={policyApply} onClick={add}>
-          Add to the draft
-        </Button>
-      }
-    >
-      <code>{suggest}</code>
-    </Notice>
-  );
+/** The draft with the changes that lead to `latest`, unless they conflict or it does not parse. */
+function mergedDraft({ text, baseText }: Draft, latest: string): string | undefined {
+  try {
+    return mergeTexts(PolicySchema, baseText, text, latest);
+  } catch {
+    return undefined;
+  }
 }
 
 export function CurrentPolicy({
@@ -60,14 +51,19 @@ export function CurrentPolicy({
 }) {
   const latest = version?.version ?? 0n;
   const draft = drafts.useValue();
-  const { text, base } = draft ?? { text: policyText, base: latest };
+  const { text, base, baseText } = draft ?? {
+    text: policyText,
+    base: latest,
+    baseText: policyText,
+  };
   const edit = (edited: string) =>
-    drafts.set(edited === policyText ? undefined : { text: edited, base });
+    drafts.set(edited === policyText ? undefined : { text: edited, base, baseText });
   const checked = useDebounced(text);
   const check = useRead(policyCheck, { policyText: checked }, { every: false });
   const problems = checked === text ? check.data?.problems.length : undefined;
   const readOnly = !useMayCall(policyApply);
   const conflict = latest > base;
+  const merged = draft && conflict ? mergedDraft(draft, policyText) : undefined;
 
   const actions = (
     <>
@@ -92,7 +88,15 @@ export function CurrentPolicy({
         kind="primary"
         method={policyApply}
         disabled={!draft || conflict}
-        onClick={() => openDialog(<ApplyDialog text={text} base={base} onApplied={discard} />)}
+        onClick={() =>
+          openDialog(
+            <ApplyDialog
+              text={text}
+              base={base}
+              onStage={(stage) => stage === "applied" && discard()}
+            />,
+          )
+        }
       >
         Review changes
       </Button>
@@ -105,7 +109,6 @@ export function CurrentPolicy({
   );
   return (
     <>
-      <Suggestion text={text} onEdit={edit} />
       {conflict && (
         <Notice
           tone="attention"
@@ -115,12 +118,18 @@ export function CurrentPolicy({
             </>
           }
           actions={
-            <Button onClick={() => drafts.set({ text, base: latest })}>
-              Continue with my draft
+            <Button
+              onClick={() =>
+                drafts.set({ text: merged ?? text, base: latest, baseText: policyText })
+              }
+            >
+              {merged ? "Add them to my draft" : "Continue with my draft"}
             </Button>
           }
         >
-          Your draft undoes the following changes unless you copy them into it.
+          {merged
+            ? "It has the following changes."
+            : "Its changes cannot be merged. Your draft undoes them unless you copy them into it."}
           <VersionDiff from={base} to={latest} />
         </Notice>
       )}

@@ -1,8 +1,8 @@
 import { Admin, type PolicyVersion } from "@proto/admin_pb";
 import { useRead } from "@/api";
+import { ApplyDialog, VersionDiff } from "@/features/policy/Changes";
 import { here, to, useParams, visible } from "@/lib";
 import { Badge, Button, type Column, Facts, Loaded, openDialog, Panel, Table, Time } from "@/ui";
-import { ApplyDialog, VersionDiff } from "./Changes";
 
 const { policyApply, policyHistory, policyShow } = Admin.method;
 const VERSIONS_MAX = 100;

@@ -1,4 +1,3 @@
-import "./policy.css";
 import { Admin } from "@proto/admin_pb";
 import { useRead } from "@/api";
 import { useParams } from "@/lib";

@@ -1,13 +1,21 @@
+import "./policy.css";
+import { Code } from "@connectrpc/connect";
 import { Admin, type PolicyProblem } from "@proto/admin_pb";
-import { change, useRead } from "@/api";
+import { change, hasCode, isRefusal, useRead } from "@/api";
 import { holdfast, visible } from "@/lib";
-import { FormDialog, Loaded, Notice, REASON, Text, type Tone } from "@/ui";
+import { Advised, FormDialog, Loaded, Notice, REASON, type Tone } from "@/ui";
 
 const { policyApply, policyDiff } = Admin.method;
 const TONES: Record<string, Tone> = { "+": "well", "-": "trouble", "@": "neutral" };
 
-const linesOf = (problems: PolicyProblem[]) =>
-  problems.map(({ line, text }) => (line ? `Line ${line}: ${text}` : text)).join("\n");
+export function ProblemText({ of: { text, detail }, line }: { of: PolicyProblem; line?: number }) {
+  return (
+    <Advised
+      text={(line ? `Line ${line}: ` : "") + (detail?.text ?? text)}
+      remedy={detail?.remedy}
+    />
+  );
+}
 
 export function Problems({
   of,
@@ -17,9 +25,9 @@ export function Problems({
   const notice = (tone: Tone, list: PolicyProblem[] = []) =>
     list.length > 0 && (
       <Notice tone={tone}>
-        <span className="lines">
-          <Text>{linesOf(list)}</Text>
-        </span>
+        {[...list.entries()].map(([key, problem]) => (
+          <ProblemText key={key} of={problem} line={problem.line} />
+        ))}
       </Notice>
     );
   return (
@@ -30,7 +38,7 @@ export function Problems({
   );
 }
 
-function Diff({ diff }: { diff: string }) {
+export function Diff({ diff }: { diff: string }) {
   if (!diff) return <p className="soft">No setting differs.</p>;
   const lines = [...diff.matchAll(/^(?!--- |\+\+\+ ).+/gm)];
   return (
@@ -61,24 +69,37 @@ interface ApplyProps {
   base: bigint;
   /** The version that `text` comes from, in a rollback. */
   earlier?: bigint;
-  onApplied?: () => void;
+  /** After an unknown outcome, the stage stays "sent". */
+  onStage?: (stage: "sent" | "applied" | "refused") => void;
+  onClose?: () => void;
 }
 
-export function ApplyDialog({ text, base, earlier, onApplied }: ApplyProps) {
+export function ApplyDialog({ text, base, earlier, onStage, onClose }: ApplyProps) {
   // An empty text would select `to_version`.
   const compared = earlier ? { toVersion: earlier } : { policyText: text || "\n" };
   const review = useRead(policyDiff, { fromVersion: base, ...compared }, { every: false });
 
   async function apply({ reason }: { reason: string }) {
+    onStage?.("sent");
     const applied = await change(policyApply, {
       policyText: text,
       expectedVersion: base,
+      expectDefault: base === 0n,
       comment: reason,
       earlier: Boolean(earlier),
+    }).catch((error: unknown) => {
+      if (isRefusal(error)) onStage?.("refused");
+      throw hasCode(error, Code.Aborted)
+        ? new Error(
+            "Somebody else has applied a newer version meanwhile. Review your changes again.",
+          )
+        : error;
     });
-    if (applied.problems.length > 0) throw new Error(linesOf(applied.problems));
+    // The review is read again, and then lists them.
+    if (applied.problems.length > 0)
+      throw new Error("The policy has problems, and was not applied.");
     if (applied.unchanged) throw new Error("No setting differs, so no version was created.");
-    onApplied?.();
+    onStage?.("applied");
     const done = `Version ${applied.version} is in force.`;
     if (applied.warnings.length <= (review.data?.warnings.length ?? 0)) return done;
     return (
@@ -103,6 +124,7 @@ export function ApplyDialog({ text, base, earlier, onApplied }: ApplyProps) {
           : holdfast("policy apply", ["policy.textproto"], { "expected-version": base, reason })
       }
       run={apply}
+      onClose={onClose}
     >
       <p>These changes to version {base} take effect on all nodes, also for queued mail.</p>
       <Loaded query={review}>

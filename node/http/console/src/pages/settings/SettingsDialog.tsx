@@ -1,0 +1,62 @@
+import type { DescField, DescMessage } from "@bufbuild/protobuf";
+import { type ReactNode, useState } from "react";
+import { type Settings, same } from "@/features/policy/values";
+import { FormDialog, Loading } from "@/ui";
+import { layoutOf } from "./describe";
+import { type Problem, SchemaFields } from "./SchemaFields";
+import { NewSecrets } from "./SecretControl";
+
+interface SettingsDialogProps {
+  title: string;
+  type: DescMessage;
+  fields?: DescField[];
+  initial: Settings;
+  check: (value: Settings) => Promise<Problem[]>;
+  /** The dialog that shows the difference and applies it. */
+  review: (value: Settings, back: () => void) => ReactNode;
+}
+
+/** A form that leads to a review, and keeps its input if the review is cancelled. */
+export function SettingsDialog({
+  title,
+  type,
+  fields = type.fields,
+  initial,
+  check,
+  review,
+}: SettingsDialogProps) {
+  const defaults = fields
+    .filter(({ name }) => !initial[name]?.length)
+    .map((field) => [field.name, layoutOf(field).initial] as const);
+  const [shown, setShown] = useState<Settings>({ ...initial, ...Object.fromEntries(defaults) });
+  const untouched = defaults.filter(([name, values]) => same(values, shown[name]));
+  const value = { ...shown, ...Object.fromEntries(untouched.map(([name]) => [name, []])) };
+  const [problems, setProblems] = useState<Problem[]>([]);
+  const [isReviewed, setReviewed] = useState(false);
+  const [secrets] = useState(new Map<string, () => Promise<boolean>>());
+  if (isReviewed) return review(value, () => setReviewed(false));
+
+  async function run() {
+    const invalid = new Error("Correct the errors above. The settings are unchanged.");
+    setProblems([]);
+    for (const store of [...secrets.values()]) if (!(await store())) throw invalid;
+    const found = await check(value);
+    setProblems(found);
+    if (found.length > 0) throw invalid;
+    setReviewed(true);
+    return <Loading />;
+  }
+  return (
+    <FormDialog wide title={title} submit="Review changes" run={run}>
+      <NewSecrets value={secrets}>
+        <SchemaFields
+          type={type}
+          fields={fields}
+          value={shown}
+          onChange={setShown}
+          problems={problems}
+        />
+      </NewSecrets>
+    </FormDialog>
+  );
+}

@@ -1,0 +1,88 @@
+// What the schema and its comments say about a setting.
+import {
+  type DescEnumValue,
+  type DescField,
+  type DescMessage,
+  ScalarType,
+} from "@bufbuild/protobuf";
+import { COMMENTS } from "@proto/comments";
+import { fieldNamed, type Settings, type Value } from "@/features/policy/values";
+import { LAYOUTS } from "./layouts";
+
+const ACRONYM =
+  /\b(acme|api|auth|dkim|dns|dsn|ehlo|fqdn|helo|http|id|ip|mx|smtputf8|sso|starttls|tls|totp|url)\b/g;
+
+function words(name: string): string {
+  return name
+    .toLowerCase()
+    .replace(/^(.*)_(max|min)$/, "$2imum_$1")
+    .replaceAll("_", " ")
+    .replace(/\bbytes\b/, "size")
+    .replace("message rate", "rate limit")
+    .replace("oauth", "OAuth")
+    .replace(ACRONYM, (word) => word.toUpperCase())
+    .replace(/^./, (letter) => letter.toUpperCase());
+}
+
+/** A fallback's fields are described once, in Route. */
+const ownerOf = ({ parent: { name } }: DescField) => (name === "Fallback" ? "Route" : name);
+
+const commentOf = (name: string) => COMMENTS[name]?.replace(/ \(docs\/\S+\)/g, "");
+
+export const layoutOf = (field: DescField) => LAYOUTS[ownerOf(field)]?.fields?.[field.name] ?? {};
+
+export const labelOf = (field: DescField): string => layoutOf(field).label ?? words(field.name);
+
+export const hintOf = (field: DescField): string =>
+  layoutOf(field).hint ??
+  commentOf(`${ownerOf(field)}.${field.name}`) ??
+  commentOf(field.message?.name ?? "") ??
+  "";
+
+export const nounOf = ({ name }: DescMessage): string =>
+  LAYOUTS[name]?.noun ??
+  words(name.replace(/\B[A-Z]/g, "_$&")).replace(/^.[a-z]/, (start) => start.toLowerCase());
+
+export const meaningOf = ({ parent, name }: DescEnumValue): string =>
+  commentOf(`${parent.name}.${name}`) ?? "";
+
+/** The titles of the values of a switch or an enumeration. */
+export function choicesOf(field: DescField): Record<string, string> | undefined {
+  if (field.scalar === ScalarType.BOOL) return { true: "Yes", false: "No" };
+  const named = field.enum?.values.filter(({ number }) => number !== 0);
+  const titles = LAYOUTS[field.enum?.name ?? ""]?.fields;
+  return (
+    named &&
+    Object.fromEntries(named.map(({ name }) => [name, titles?.[name]?.label ?? words(name)]))
+  );
+}
+
+export const fieldsNamed = (type: DescMessage, names: readonly string[]): DescField[] =>
+  names.flatMap((name) => fieldNamed(type, name) ?? []);
+
+const LISTED_MAX = 12;
+
+export function valuesText(field: DescField | undefined, values: readonly Value[] = []): string {
+  const choices = new Map(Object.entries((field && choicesOf(field)) ?? {}));
+  const texts = values
+    .slice(0, LISTED_MAX)
+    .map((value) =>
+      typeof value === "string"
+        ? (choices.get(value) ?? value)
+        : `(${summary(field?.message, value) || "defaults"})`,
+    );
+  return (
+    texts.join(", ") + (values.length > LISTED_MAX ? ` and ${values.length - LISTED_MAX} more` : "")
+  );
+}
+
+/** One line with all that is set, also fields that this console does not know. */
+export function summary(type: DescMessage | undefined, settings: Settings): string {
+  return Object.entries(settings)
+    .filter(([, values]) => values?.length)
+    .map(([name, values]) => {
+      const field = fieldNamed(type, name);
+      return `${field ? labelOf(field) : name}: ${valuesText(field, values)}`;
+    })
+    .join(" · ");
+}

@@ -1,0 +1,183 @@
+// The few things that are laid out by hand. A setting that is not named here still gets its field,
+// with a label from its name and a hint from its comment in proto/config.proto.
+import type { Value } from "@/features/policy/values";
+
+interface FieldLayout {
+  label?: string;
+  hint?: string;
+  /** "secret file" has several lines. The entries of "lines" may contain commas and spaces. */
+  control?: "next hop" | "rate" | "secret" | "secret file" | "lines" | "users" | "pool";
+  /** The default of a list. The form begins with it, because any value replaces all of it. */
+  initial?: Value[];
+}
+
+interface Layout {
+  noun?: string;
+  /** The common fields, by heading. The others are under "More settings". */
+  groups?: Record<string, string[]>;
+  /** The fields that get a column in a table. Default: the first. */
+  columns?: string[];
+  /** The order of the entries matters. */
+  ordered?: boolean;
+  fields?: Record<string, FieldLayout>;
+}
+
+const RATE: FieldLayout = { control: "rate", hint: "For all nodes together." };
+const ADDRESS: FieldLayout = { hint: "0.0.0.0:587 is port 587 on all IPv4 addresses." };
+const DESTINATION = "example.com, .example.com for its subdomains, or * for all other domains.";
+
+/** By the name of a message or an enumeration. */
+export const LAYOUTS: Record<string, Layout> = {
+  Policy: {
+    fields: {
+      routes: {
+        hint: "The most specific route applies. Without one, mail goes to the MX hosts of its domain.",
+      },
+      rules: {
+        hint: "They reject, rewrite, redirect or archive the mail of your own clients. All matching rules apply, in this order.",
+      },
+      destinations: { label: "Destination limits" },
+      next_hops: { label: "Next hop limits" },
+      limits: { label: "Default limits" },
+      clients: { label: "Restricted clients" },
+      notices: { label: "Reports" },
+      replays: { label: "Duplicate detection" },
+      pools: { label: "IP pools" },
+      trusted_networks: {
+        hint: "Clients in these networks may relay without a password: 192.0.2.0/24, 2001:db8::/32 or one address. Default: loopback only.",
+        initial: ["127.0.0.0/8", "::1"],
+      },
+    },
+  },
+  Route: {
+    groups: { "": ["destination", "next_hop", "tls", "login", "fallback"] },
+    columns: ["destination", "next_hop"],
+    fields: {
+      destination: { hint: `${DESTINATION} Also one address.` },
+      next_hop: { control: "next hop" },
+      tls: { hint: "Default: verified with SMTP AUTH, otherwise as under Outbound." },
+      login: { label: "SMTP AUTH", hint: "The next hop requires a user name and a password." },
+      client_certificate: { control: "secret file", hint: "A certificate and its key, in PEM." },
+    },
+  },
+  Fallback: { groups: { "": ["next_hop", "tls", "login"] } },
+  Login: {
+    groups: { "": ["user", "password_secret"] },
+    fields: { password_secret: { control: "secret", hint: "Passwords are stored as secrets." } },
+  },
+  OAuth: {
+    fields: {
+      client_secret: { control: "secret" },
+      refresh_token: { control: "secret" },
+      service_account: { control: "secret file" },
+    },
+  },
+  PageLogin: { fields: { password_secret: { control: "secret", hint: "Required." } } },
+  Blocklist: {
+    fields: { zone_secret: { control: "secret", hint: "For a zone that contains an access key." } },
+  },
+  TlsPolicy: {
+    fields: {
+      TLS_NONE: { label: "Never" },
+      TLS_MAY: { label: "If offered" },
+      TLS_ENCRYPT: { label: "Required" },
+      TLS_VERIFY: { label: "Required and verified" },
+    },
+  },
+  MailRule: {
+    noun: "rule",
+    ordered: true,
+    groups: {
+      "": ["name"],
+      "Conditions: all must match, and an empty one matches everything": [
+        "clients",
+        "users",
+        "senders",
+        "recipients",
+      ],
+      Actions: ["rewrite_sender", "reject", "redirect_to", "copy_to"],
+    },
+    fields: {
+      users: { control: "users" },
+      text: { label: "Reply text" },
+      add_headers: { control: "lines" },
+    },
+  },
+  DestinationRule: {
+    noun: "destination limit",
+    groups: { "": ["destination", "message_rate", "connections_max"] },
+    fields: {
+      destination: { hint: DESTINATION },
+      message_rate: RATE,
+      connections_max: { hint: "For all nodes together. Empty fields have the default limits." },
+    },
+  },
+  NextHopRule: {
+    noun: "next hop limit",
+    groups: { "": ["host", "message_rate", "connections_max"] },
+    fields: { message_rate: RATE, address_message_rate: { control: "rate" } },
+  },
+  Limits: {
+    groups: {
+      "": [
+        "message_bytes_max",
+        "recipients_max",
+        "message_rate",
+        "connections_per_destination_max",
+      ],
+    },
+    fields: { message_rate: { ...RATE, hint: "For each destination, on all nodes together." } },
+  },
+  Client: { fields: { limit: { ...RATE, label: "Rate limit", hint: "Counts recipients." } } },
+  Stream: {
+    groups: {
+      "": [
+        "name",
+        "kind",
+        "message_rate",
+        "default_for",
+        "pool",
+        "return_domain",
+        "unsubscribe_url",
+      ],
+    },
+    fields: {
+      message_rate: RATE,
+      users: { control: "users" },
+      default_for: { control: "users" },
+      pool: { label: "IP pool", control: "pool" },
+    },
+  },
+  Pool: { noun: "IP pool", fields: { fallback_pool: { control: "pool" } } },
+  InboundCheck: { ordered: true },
+  Milter: { ordered: true },
+  ReplyRule: { ordered: true },
+  Services: {
+    groups: { "": ["listeners", "api", "console"] },
+    fields: {
+      listeners: { initial: [{ address: ["127.0.0.1:2525"] }] },
+      api: { label: "HTTP API", hint: "For applications, and for unsubscribe links." },
+      tls: { label: "TLS certificate", hint: "Without it, the listeners offer no TLS." },
+    },
+  },
+  Listener: {
+    groups: { "": ["address", "tls", "roles"] },
+    fields: {
+      address: ADDRESS,
+      roles: {
+        hint: "MX: mail for your domains. Submission: your own clients. Trusted: anybody who connects may relay. Default: MX and Submission.",
+      },
+    },
+  },
+  ApiConfig: { groups: { "": ["address"] } },
+  ConsoleConfig: { groups: { "": ["address", "url"] } },
+};
+
+/** The policy's fields on each tab. The last tab has all others. */
+export const TAB_FIELDS: Record<string, string[]> = {
+  routes: ["routes", "outbound"],
+  rules: ["rules"],
+  limits: ["destinations", "next_hops", "limits", "retry"],
+  networks: ["trusted_networks", "clients"],
+  streams: ["streams", "pools", "shaping"],
+};
