@@ -2,6 +2,7 @@
 // They share one cluster, and each may export:
 //
 //   stories        functions by title. Each starts on the overview, as the operator olivia.
+//   dialogs        the same, without the limit of five clicks. Some story must submit each dialog.
 //   views          routes, or functions that open a view. They and the sidebar's pages are audited.
 //   afterKill      stories for after kill -9 of the node that has served the console until then.
 //   withoutQuorum  stories for after kill -9 of a second node. They need --lose-quorum.
@@ -9,8 +10,10 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { json } from "node:stream/consumers";
 import { Cluster } from "./cluster.mjs";
+import { checkDialogs } from "./dialogs.mjs";
 import { DESKTOP, launch, PHONE, User } from "./user.mjs";
 
+const CLICKS_MAX = 5;
 /** The only rules whose result depends on the theme. */
 const COLOUR_RULES = ["color-contrast", "link-in-text-block"];
 
@@ -25,15 +28,10 @@ const counts = { passed: 0, failed: 0 };
 const isSelected = (name) =>
   settings.only.length === 0 || settings.only.some((part) => name.includes(part));
 
-async function picture(name, of = page) {
-  if (settings.pictures)
-    await of.screenshot({ path: `${settings.pictures}/${name.replace(/\W+/g, "-")}.png` });
-}
-
-async function runCase(name, body) {
+async function runCase(name, body, clicksMax = CLICKS_MAX) {
   if (!isSelected(name)) return;
   const start = Date.now();
-  Object.assign(user, { clicks: 0, problems: [], others: [] });
+  Object.assign(user, { clicks: 0, clicksMax, problems: [], others: [] });
   try {
     await body();
     assert.deepEqual(user.problems, []);
@@ -49,7 +47,7 @@ async function runCase(name, body) {
       `${last.page.url()} shows: ${shown.replace(/\s+/g, " ").slice(0, 800)}`,
     ];
     console.log(`FAIL  ${[name, ...report].join("\n").replaceAll("\n", "\n      ")}`);
-    await picture(`FAIL ${name}`, last.page).catch(() => {});
+    await last.picture(`FAIL ${name}`).catch(() => {});
     counts.failed++;
   }
   for (const other of user.others) await other.page.context().close();
@@ -72,7 +70,7 @@ async function auditView(name, view) {
     for (const colorScheme of ["light", "dark"]) {
       await page.emulateMedia({ colorScheme });
       await user.settle();
-      await picture(`${name} ${size.width} ${colorScheme}`);
+      await user.picture(`${name} ${size.width} ${colorScheme}`);
       await user.audit(colorScheme === "dark" ? COLOUR_RULES : undefined);
     }
   }
@@ -109,6 +107,7 @@ async function runAll() {
     );
 
   for (const [name, story] of casesOf("stories")) await runCase(name, () => tell(story));
+  for (const [name, story] of casesOf("dialogs")) await runCase(name, () => tell(story), Infinity);
   await page.goto(settings.url);
   for (const [number, view] of casesOf("views")) {
     const name = `view of ${number} ${view.name ?? `#/${view}`}`;
@@ -116,6 +115,7 @@ async function runAll() {
   }
   await kill(cluster.nodes[2]);
   for (const [name, story] of casesOf("afterKill")) await runCase(name, () => tell(story));
+  await runCase("every dialog was submitted", () => checkDialogs(settings.url));
   if (settings.lose_quorum) {
     await kill(cluster.nodes[1]);
     for (const [name, story] of casesOf("withoutQuorum")) await runCase(name, () => tell(story));

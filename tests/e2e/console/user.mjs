@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
+import { recordDialogs } from "./dialogs.mjs";
 
 // Unlike import, require() searches NODE_PATH.
 const require = createRequire(import.meta.url);
-const CLICKS_MAX = 5;
 const TABS_MAX = 80;
 export const DESKTOP = { width: 1366, height: 768 };
 export const PHONE = { width: 375, height: 740 };
@@ -23,6 +23,7 @@ export function launch(executablePath) {
 
 export class User {
   clicks = 0;
+  clicksMax = Infinity;
   /** Errors in scripts, and violations of the content security policy. */
   problems = [];
   others = [];
@@ -36,6 +37,7 @@ export class User {
     });
     context.setDefaultTimeout(settings.patience * 1000);
     context.setDefaultNavigationTimeout(settings.patience * 4000);
+    await recordDialogs(context);
     return new User(await context.newPage(), settings);
   }
 
@@ -55,8 +57,9 @@ export class User {
   }
 
   /** Somebody who is not logged in, until the end of the story. */
-  async another(options) {
-    const other = await User.create(this.page.context().browser(), this.settings, options);
+  async another(options, settings = this.settings) {
+    const other = await User.create(this.page.context().browser(), settings, options);
+    other.clicksMax = this.clicksMax;
     other.problems = this.problems;
     this.others.push(other);
     return other;
@@ -93,7 +96,10 @@ export class User {
   }
 
   async click(name, within) {
-    assert.ok(++this.clicks <= CLICKS_MAX, `the story needs more than ${CLICKS_MAX} clicks`);
+    assert.ok(
+      ++this.clicks <= this.clicksMax,
+      `the story needs more than ${this.clicksMax} clicks`,
+    );
     await this.control(name, within).click();
   }
 
@@ -121,6 +127,45 @@ export class User {
 
   async fill(label, text) {
     await this.scope.getByLabel(label, { exact: true }).fill(text);
+  }
+
+  /** Values by label: a text, the key of a choice, a boolean for a checkbox, or Playwright's file. */
+  async enter(values) {
+    for (const [label, value] of Object.entries(values)) {
+      const field = this.scope.getByLabel(label, { exact: true });
+      const type = await field.evaluate((element) => element.type);
+      if (type === "checkbox") await field.setChecked(value);
+      else if (type === "select-one") await field.selectOption(value);
+      else if (type === "file") await field.setInputFiles(value);
+      else await field.fill(String(value));
+    }
+  }
+
+  /** Submits the open dialog, and waits until it has closed or shows its result. */
+  async confirm() {
+    const form = await this.page.locator("dialog[open] form").last().elementHandle();
+    await this.click(this.scope.locator('button[type="submit"]'));
+    await form.waitForElementState("hidden");
+  }
+
+  /** Opens a dialog by its button, enters `values` and submits it. */
+  async submit(name, values = {}, { within } = {}) {
+    await this.click(name, within);
+    await this.page.locator("dialog[open] form").waitFor();
+    await this.enter(values);
+    await this.confirm();
+  }
+
+  /** The text beside a copy button. */
+  copied(what) {
+    return this.control(`Copy the ${what}`).locator("xpath=../code").innerText();
+  }
+
+  /** Saves a screenshot, if the run has --pictures. */
+  async picture(name) {
+    const { pictures } = this.settings;
+    if (pictures)
+      await this.page.screenshot({ path: `${pictures}/${name.replace(/\W+/g, "-")}.png` });
   }
 
   async search(text) {

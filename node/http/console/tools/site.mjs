@@ -1,6 +1,7 @@
 // Turns the sources into the files that a browser loads.
 import { readFileSync } from "node:fs";
 import { relative } from "node:path";
+import { dialogNames } from "./dialogs.mjs";
 
 /** @satisfies {import("esbuild").BuildOptions} */
 export const options = {
@@ -14,6 +15,7 @@ export const options = {
   loader: { ".svg": "dataurl" },
   // Keeps the cache's path out of the hashes.
   preserveSymlinks: true,
+  plugins: [dialogNames],
   legalComments: "none",
   metafile: true,
   write: false,

@@ -9,10 +9,6 @@ function totp(secret, secondsAhead = 0) {
   return execFileSync("oathtool", ["--totp", "--base32", now, secret], { encoding: "utf8" }).trim();
 }
 
-/** The text beside a copy button. */
-const copied = (user, what) =>
-  user.control(`Copy the ${what}`).locator("xpath=../code").innerText();
-
 /** Sends as a user, to a domain whose mail stays queued. */
 const sendAs = (cluster, user, pass) =>
   cluster.send(
@@ -28,8 +24,8 @@ export const stories = {
     await user.scope.getByLabel("Role").selectOption("helpdesk");
     await user.click("Add");
     const hanna = await user.another();
-    await hanna.page.goto(await copied(user, "link"));
-    const secret = await copied(hanna, "key");
+    await hanna.page.goto(await user.copied("link"));
+    const secret = await hanna.copied("key");
     await hanna.fill("New password", PASSWORD);
     await hanna.fill("Repeat it", PASSWORD);
     await hanna.fill("Code", totp(secret, 600));
@@ -45,7 +41,8 @@ export const stories = {
     await hanna.open("senders");
     await hanna.fill("Code", totp(secret, 30));
     await hanna.logIn("hanna", PASSWORD);
-    assert.ok(await hanna.control("Suspend").isDisabled());
+    await hanna.row("billing").waitFor();
+    assert.equal(await hanna.row("billing").getByRole("button").count(), 0);
     await hanna.click("Login blocks");
     assert.ok(await hanna.control("Unblock all").isEnabled());
     await user.click("Done");
@@ -68,6 +65,8 @@ export const stories = {
     await login.waitFor({ state: "hidden" });
     await ravi.click("Revoke");
     await ravi.sees("web:ravi", ravi.row("lost-laptop"));
+    await ravi.submit("Accept again");
+    await ravi.sees("No certificate is revoked");
   },
 
   async "a login link works once"({ user, cluster }) {
@@ -87,7 +86,7 @@ export const stories = {
     await user.fill("Name", "scanner");
     await user.fill("May send as", "scans@fernway.example");
     await user.click("Add user");
-    const password = await copied(user, "password");
+    const password = await user.copied("password");
     await user.open("senders?name=scanner");
     await user.click("Edit");
     await user.fill("Rate limit", "50/1h");
@@ -134,6 +133,128 @@ export const stories = {
     const [record] = (await cluster.json("dkim", "list", "garden.example")).keys[0].records;
     await user.sees(record.value);
     assert.ok(zone.includes(`${record.name}. IN TXT ${record.zone_value}\n`), zone);
+  },
+};
+
+export const dialogs = {
+  async "the help desk sees only what it can use"({ user, cluster }) {
+    const hugo = await user.another();
+    await hugo.logIn("hugo", await cluster.addAccount("hugo", "helpdesk"));
+    await hugo.control("Audit log", hugo.sidebar).waitFor();
+    const refused = [];
+    hugo.page.on("response", (one) => one.status() === 403 && refused.push(one.url()));
+    const restricted = [
+      "webhooks",
+      "administrators",
+      "doctor",
+      "new-mailing",
+      "policy?tab=secrets",
+      "senders?tab=keys",
+    ];
+    const links = (selector) =>
+      hugo.page.locator(selector).evaluateAll((all) => all.map(({ hash }) => hash.slice(2)));
+    for (const route of await links(".sidebar li a")) {
+      await hugo.open(route);
+      await hugo.settle();
+      await hugo.picture(`help desk ${route}`);
+      const useless = (await links("a")).filter((link) =>
+        restricted.some((one) => link.startsWith(one)),
+      );
+      assert.deepEqual(useless, [], `#/${route} links to ${useless}`);
+      assert.deepEqual(await hugo.page.locator("td button:disabled").allInnerTexts(), []);
+    }
+    for (const route of restricted) {
+      await hugo.open(route);
+      await hugo.settle();
+      await hugo.sees("This needs the role operator");
+    }
+    await hugo.picture("restricted");
+    assert.deepEqual(refused, []);
+  },
+
+  async "change, reset and remove an account, and its token"({ user, cluster }) {
+    const password = await cluster.addAccount("vera", "viewer");
+    const vera = await user.another();
+    await vera.logIn("vera", password);
+    await vera.click("Account: vera", vera.page);
+    await vera.submit(
+      "Change password or app",
+      { "Current password": password },
+      { within: vera.page },
+    );
+    await vera.enter({
+      "New password": PASSWORD,
+      "Repeat it": "another",
+      "Use an authenticator app": false,
+    });
+    await vera.click("Save and log in");
+    await vera.sees(
+      "The two passwords differ.",
+      vera.page.locator(".field:has([name=again][aria-invalid]:focus)"),
+    );
+    await vera.fill("Repeat it", PASSWORD);
+    await vera.click("Save and log in");
+    await vera.click("Account: vera", vera.page);
+    await vera.page.route("**/SessionLogout", (route) => route.abort());
+    await vera.click("Log out", vera.page);
+    await vera.sees("You may still be logged in");
+
+    const within = user.row("vera");
+    await user.open("administrators?tab=tokens");
+    await user.submit("Create token", { Account: "vera", "Valid for (days)": 2 });
+    const headers = {
+      authorization: `Bearer ${await user.copied("token")}`,
+      "content-type": "application/json",
+      "connect-protocol-version": "1",
+    };
+    const listStatus = async () =>
+      (
+        await fetch(`${cluster.url}rpc/holdfast.admin.Accounts/AccountList`, {
+          method: "POST",
+          headers,
+          body: "{}",
+        })
+      ).status;
+    assert.equal(await listStatus(), 403);
+    await user.open("administrators");
+    await user.submit("Change role", { Role: "operator" }, { within });
+    assert.equal(await listStatus(), 200);
+    await user.open("administrators?tab=tokens");
+    await user.submit("Revoke", {}, { within });
+    assert.equal(await listStatus(), 401);
+
+    await user.open("administrators");
+    await user.submit("Reset", {}, { within });
+    assert.match(await user.copied("link"), /#\/invitation\//);
+    await vera.open("queue");
+    await vera.sees("Your session has ended");
+    await user.click("Done");
+    await user.submit("Remove", {}, { within });
+    await within.waitFor({ state: "detached" });
+  },
+
+  async "rotate a DKIM key, and remove the new one"({ user, cluster }) {
+    const selectors = async () => {
+      await cluster.catchUp();
+      return (await cluster.json("dkim", "list", "fernway.example")).keys.map(
+        ({ selector }) => selector,
+      );
+    };
+    const before = await selectors();
+    await user.open("sending-domains");
+    await user.sees(
+      "Passes",
+      user
+        .row(/^fernway\.example/)
+        .locator("td")
+        .last(),
+    );
+    await user.picture("sending domains");
+    await user.click("fernway.example");
+    await user.submit("Rotate");
+    const added = (await selectors()).find((one) => !before.includes(one));
+    await user.submit("Remove", {}, { within: user.scope.locator("li", { hasText: added }) });
+    assert.deepEqual(await selectors(), before);
   },
 };
 

@@ -25,6 +25,30 @@ export const stories = {
     assert.equal(calls, 1);
   },
 
+  async "a dialog stays open while its outcome is pending"({ user, page }) {
+    await user.go("Suppressions");
+    await user.click("Add suppression");
+    await user.fill("Address", "pending@inbox.example");
+    const sent = new Promise((resolve) => page.route("**/SuppressionAdd", resolve));
+    await user.click("Suppress");
+    const route = await sent;
+    await page.keyboard.press("Escape");
+    await page.goBack();
+    assert.ok(await user.control("Close dialog").isDisabled());
+    await route.continue();
+    await page.locator("dialog").waitFor({ state: "detached" });
+  },
+
+  async "a failed export says so"({ user, page }) {
+    await user.go("Audit log");
+    await user.settle();
+    await page.route("**/AuditList", (route) => route.abort());
+    await user.click("Export CSV");
+    await user.sees("Nothing was exported");
+    await user.click("Close dialog");
+    await page.locator("dialog").waitFor({ state: "detached" });
+  },
+
   async "a change that the browser sends again is refused"({ user, page }) {
     await page.route("**/SuppressionAdd", async (route) => {
       await route.fetch();

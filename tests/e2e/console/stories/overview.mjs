@@ -6,10 +6,10 @@ const concern = (page, hasText) => page.locator(".concerns > li").filter({ hasTe
 export const stories = {
   async "the first screen has all nodes, and a chart leads to its mail"({ user, page }) {
     await page.locator(".u-over").waitFor();
-    await user.row("relay3").waitFor();
+    await user.row("Node 3").waitFor();
     await user.settle();
     const chart = await page.locator(".u-over").boundingBox();
-    const last = await user.row("relay3").boundingBox();
+    const last = await user.row("Node 3").boundingBox();
     assert.ok(last.y + last.height <= page.viewportSize().height, `node 3 is at ${last.y}`);
     await page.mouse.move(chart.x + chart.width * 0.75, chart.y + 50);
     await page.mouse.down();
@@ -22,6 +22,13 @@ export const stories = {
     const hours = (Date.parse(until) - Date.parse(since)) / 3_600_000;
     assert.ok(hours >= 6 && hours <= 7, `a quarter of the day is ${hours} hours`);
     await user.row("fernway.example").waitFor();
+  },
+
+  async "a concern names its domain, and offers no retry against a rate limit"({ user, page }) {
+    await user.sees(/^bakery\.example$/, concern(page, "primary"));
+    const throttled = concern(page, "Too many messages");
+    await user.control("Explain", throttled).waitFor();
+    assert.equal(await throttled.getByRole("button").count(), 0);
   },
 
   async "end a pause from the overview"({ user, page, cluster }) {

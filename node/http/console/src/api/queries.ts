@@ -6,7 +6,12 @@ import {
   type MessageShape,
   toJson,
 } from "@bufbuild/protobuf";
-import { useInfiniteQuery, useQuery } from "@tanstack/react-query";
+import {
+  type InfiniteData,
+  type UseInfiniteQueryResult,
+  useInfiniteQuery,
+  useQuery,
+} from "@tanstack/react-query";
 import { useEffect } from "react";
 import { read } from "./transport";
 
@@ -52,6 +57,16 @@ export interface Paging<I extends DescMessage, O extends DescMessage, Row> {
   next: (response: MessageShape<O>) => MessageInitShape<I> | undefined;
 }
 
+/** Loads one page after another while more are `wanted`. It stops at an error. */
+export function useNextPage(query: UseInfiniteQueryResult<InfiniteData<unknown>>, wanted: boolean) {
+  const { data, error, hasNextPage, isFetching, fetchNextPage } = query;
+  // A fast answer can arrive before `isFetching` is rendered, so the effect depends on the pages.
+  const incomplete = wanted && hasNextPage && !error && !isFetching && data;
+  useEffect(() => {
+    if (incomplete) void fetchNextPage({ cancelRefetch: false });
+  }, [incomplete, fetchNextPage]);
+}
+
 /** A list in pages. It continues past empty pages, and polls only while it has a single page. */
 export function usePages<I extends DescMessage, O extends DescMessage, Row>(
   method: DescMethodUnary<I, O>,
@@ -73,10 +88,7 @@ export function usePages<I extends DescMessage, O extends DescMessage, Row>(
   const data = pages?.flatMap(rows);
   const last = pages?.at(-1);
   const tooFew = last && data && (data.length < PAGE_ROWS_MIN || rows(last).length === 0);
-  const continues = tooFew && hasNextPage && !error && !query.isFetching;
-  useEffect(() => {
-    if (continues) void fetchNextPage({ cancelRefetch: false });
-  });
+  useNextPage(query, Boolean(tooFew));
   return {
     data: data?.length === 0 && hasNextPage ? undefined : data,
     pages,

@@ -9,8 +9,9 @@ export const requiredRole = (method: DescMethod): AccessRole => getOption(method
 export const roleName = (value: AccessRole): string =>
   AccessRole[value]?.toLowerCase() ?? "unknown";
 
-/** Only decides what is offered: the node checks every call. */
-export function mayCall(held: AccessRole | undefined, method: DescMethod): boolean {
+/** Only decides what is offered: the node checks every call. True without a method. */
+export function mayCall(held: AccessRole | undefined, method: DescMethod | undefined): boolean {
+  if (!method) return true;
   const required = RANKS.indexOf(requiredRole(method));
   return held !== undefined && required >= 0 && RANKS.indexOf(held) >= required;
 }

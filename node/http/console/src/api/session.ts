@@ -35,4 +35,5 @@ export const SessionContext = createContext<ConsoleSession | undefined>(undefine
 /** Undefined for a visitor, who sees only the overview. */
 export const useSession = () => useContext(SessionContext);
 
-export const useMayCall = (method: DescMethod): boolean => mayCall(useSession()?.role, method);
+export const useMayCall = (method: DescMethod | undefined): boolean =>
+  mayCall(useSession()?.role, method);

@@ -1,9 +1,10 @@
 import { lazy, type ReactNode } from "react";
 import { type LoginState, SessionContext, useLoginState, useOverview } from "@/api";
+import { RemedyButton } from "@/features/actions/RemedyButton";
 import { LoginForm } from "@/features/login/LoginForm";
 import { useRoute } from "@/lib";
 import LoginPage from "@/pages/login/LoginPage";
-import { Boundary, Card, Dialog, DialogHost, Loading, ToastHost } from "@/ui";
+import { Boundary, Card, Dialog, DialogHost, Loading, RemedyContext, ToastHost } from "@/ui";
 import { Frame } from "./Frame";
 import { Brand } from "./Sidebar";
 
@@ -53,7 +54,7 @@ function Screen({ session, expired, problem }: LoginState) {
     <>
       <Frame path={page} />
       {expired && (
-        <Dialog title="Your session has ended" onClose={() => {}}>
+        <Dialog title="Your session has ended" mandatory>
           <p>Log in again to continue. What you have typed is kept.</p>
           <LoginForm />
         </Dialog>
@@ -67,11 +68,13 @@ export function App() {
   if (!login) return <Loading />;
   return (
     <SessionContext value={login.session}>
-      <Boundary>
-        <Screen {...login} />
-        <DialogHost />
-        <ToastHost />
-      </Boundary>
+      <RemedyContext value={RemedyButton}>
+        <Boundary>
+          <Screen {...login} />
+          <DialogHost />
+          <ToastHost />
+        </Boundary>
+      </RemedyContext>
     </SessionContext>
   );
 }

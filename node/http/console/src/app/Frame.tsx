@@ -1,8 +1,8 @@
 import { useEffect, useRef, useState } from "react";
-import { errorText, useOverview } from "@/api";
+import { errorText, methodOfRoute, useMayCall, useOverview } from "@/api";
 import { Headline } from "@/features/overview/Headline";
 import { href, useRoute, useZone } from "@/lib";
-import { Age, Boundary, Button, Empty, Notice, Page } from "@/ui";
+import { Age, Boundary, Button, Empty, Notice, Page, Restricted } from "@/ui";
 import { findPage } from "./pages";
 import { Sidebar } from "./Sidebar";
 import { TopBar } from "./TopBar";
@@ -13,6 +13,19 @@ function NotFound() {
       <Empty title="The console has no such page">
         <a href={href("")}>Go to the overview</a>
       </Empty>
+    </Page>
+  );
+}
+
+function Content({ path }: { path: string }) {
+  const page = findPage(path);
+  const method = methodOfRoute(href(path, useRoute().params));
+  const allowed = useMayCall(method);
+  if (!page) return <NotFound />;
+  if (allowed || !method) return <page.view />;
+  return (
+    <Page title={page.title}>
+      <Restricted method={method} />
     </Page>
   );
 }
@@ -61,7 +74,6 @@ export function Frame({ path }: { path: string }) {
   }, [path]);
 
   const page = findPage(path);
-  const View = page?.view ?? NotFound;
   return (
     <div className="frame">
       <TopBar menuOpen={menuOpen} onMenu={setMenuOpen}>
@@ -74,7 +86,7 @@ export function Frame({ path }: { path: string }) {
         <Disconnected />
         {!PAGES_WITH_HEADLINE.includes(path) && <NoQuorum />}
         <Boundary key={path}>
-          <View />
+          <Content path={path} />
         </Boundary>
       </main>
     </div>

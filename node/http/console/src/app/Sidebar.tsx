@@ -1,4 +1,4 @@
-import { useOverview } from "@/api";
+import { useMayOpen, useOverview } from "@/api";
 import icon from "@/icon.svg";
 import { href } from "@/lib";
 import { Text } from "@/ui";
@@ -24,6 +24,7 @@ export function Sidebar({
   onLeave: () => void;
 }) {
   const { data } = useOverview();
+  const mayOpen = useMayOpen();
   return (
     <nav className={`sidebar ${open ? "open" : ""}`} aria-label="Main">
       <Brand />
@@ -33,7 +34,8 @@ export function Sidebar({
           <ul>
             {pages.map(
               ({ path, title, icon: Icon }) =>
-                Icon && (
+                Icon &&
+                mayOpen(href(path)) && (
                   <li key={path}>
                     <a
                       href={href(path)}

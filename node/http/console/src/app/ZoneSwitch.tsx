@@ -1,25 +1,16 @@
-import { LOCAL_ZONE, useZone, zone } from "@/lib";
+import { LOCAL_ZONE, recall, remember, useZone, zone } from "@/lib";
 import { Select } from "@/ui";
 
 const KEY = "holdfast.zone";
 
-function storage(): Storage | undefined {
-  try {
-    return localStorage;
-  } catch {
-    // The browser blocks it, so the choice lasts until the next reload.
-    return undefined;
-  }
-}
-
 export function restoreZone(): void {
-  if (storage()?.getItem(KEY) === "UTC") zone.set("UTC");
+  if (recall(KEY) === "UTC") zone.set("UTC");
 }
 
 export function ZoneSwitch() {
   const choose = (name: string) => {
     zone.set(name);
-    storage()?.setItem(KEY, name);
+    remember(KEY, name);
   };
   const options: Record<string, string> = {
     [LOCAL_ZONE]: `Times in ${LOCAL_ZONE}`,

@@ -14,6 +14,7 @@ import {
   ScrollText,
   Send,
   Server,
+  Settings,
   ShieldAlert,
   Stethoscope,
   Users,
@@ -23,10 +24,10 @@ import {
 import { type ComponentType, lazy } from "react";
 import OverviewPage from "@/pages/overview/OverviewPage";
 
-/** A page has either a title and an icon in the sidebar, or the path of the entry it is `under`. */
+/** A page has either an icon in the sidebar, or the path of the entry it is `under`. */
 interface PageEntry {
   path: string;
-  title?: string;
+  title: string;
   icon?: LucideIcon;
   under?: string;
   view: ComponentType;
@@ -69,6 +70,7 @@ export const GROUPS: Record<string, PageEntry[]> = {
     },
     {
       path: "pools",
+      title: "IP pools",
       under: "destinations",
       view: lazy(() => import("@/pages/destinations/PoolsPage")),
     },
@@ -80,6 +82,7 @@ export const GROUPS: Record<string, PageEntry[]> = {
     },
     {
       path: "new-mailing",
+      title: "New mailing",
       under: "mailings",
       view: lazy(() => import("@/pages/new-mailing/NewMailingPage")),
     },
@@ -91,7 +94,7 @@ export const GROUPS: Record<string, PageEntry[]> = {
     },
     {
       path: "senders",
-      title: "Senders",
+      title: "Users and keys",
       icon: KeyRound,
       view: lazy(() => import("@/pages/senders/SendersPage")),
     },
@@ -140,6 +143,12 @@ export const GROUPS: Record<string, PageEntry[]> = {
       title: "Automatic actions",
       icon: Zap,
       view: lazy(() => import("@/pages/actions/ActionsPage")),
+    },
+    {
+      path: "settings",
+      title: "Settings",
+      icon: Settings,
+      view: lazy(() => import("@/pages/settings/SettingsPage")),
     },
     {
       path: "policy",

@@ -1,6 +1,7 @@
 export * from "./command";
 export * from "./download";
 export * from "./format";
+export * from "./preferences";
 export * from "./router";
 export * from "./routes";
 export * from "./store";

@@ -44,5 +44,7 @@ export const to = {
   webhook: (name: string) => href("webhooks", { name }),
   node: (node: number | bigint) => href("cluster", { node }),
   policyVersion: (version: number | bigint) => href("policy", { tab: "history", version }),
+  /** Opens the page's primary Action with this label. */
+  dialog: (page: string, dialog: string) => href(page, { dialog }),
   audit: (object?: string) => href("audit", { object }),
 };

@@ -14,6 +14,10 @@ export function label(word: string): string {
   return word.charAt(0).toUpperCase() + word.slice(1).toLowerCase().replaceAll("_", " ");
 }
 
+/** "next_hop" and "next-hop" become "nextHop". */
+export const camelCase = (name: string) =>
+  name.replace(/[_-](.)/g, (_, letter: string) => letter.toUpperCase());
+
 /** Splits a typed or pasted list at commas and white space. */
 export function splitList(text: string): string[] {
   return text.split(/[\s,]+/).filter(Boolean);

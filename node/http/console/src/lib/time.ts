@@ -48,11 +48,12 @@ export function typedTime(text: string): Date | undefined {
   return Number.isNaN(date.getTime()) ? undefined : date;
 }
 
+export const DURATION_PATTERN = "(\\d+[smhdw])+";
 const UNITS: Record<string, number> = { s: 1, m: 60, h: 3600, d: 86400, w: 604800 };
 
 /** The seconds of "90d" or "1h30m". Throws a message for the user. */
 export function parseDuration(text: string): number {
-  if (!/^(\d+[smhdw])+$/.test(text)) {
+  if (!new RegExp(`^${DURATION_PATTERN}$`).test(text)) {
     throw new Error(`"${text}" is not a duration. Examples: 30m, 12h, 7d.`);
   }
   return [...text.matchAll(/(\d+)(.)/g)].reduce(

@@ -1,12 +1,12 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { LucideIcon } from "lucide-react";
 import type { ComponentProps } from "react";
-import { mayCall, requiredRole, roleName, useSession } from "@/api";
+import { useMayCall } from "@/api";
 
 export interface ButtonProps extends ComponentProps<"button"> {
   kind?: "primary" | "danger" | "quiet";
   icon?: LucideIcon;
-  /** The button is disabled for roles that may not call it. */
+  /** The button is hidden from roles that may not call it. */
   method?: DescMethod;
 }
 
@@ -18,14 +18,9 @@ export function Button({
   className = "",
   ...rest
 }: ButtonProps) {
-  const session = useSession();
-  const refusal = method &&
-    !mayCall(session?.role, method) && {
-      disabled: true,
-      title: `Needs the role ${roleName(requiredRole(method))}`,
-    };
+  if (!useMayCall(method)) return null;
   return (
-    <button type="button" className={`button ${kind ?? ""} ${className}`} {...rest} {...refusal}>
+    <button type="button" className={`button ${kind ?? ""} ${className}`} {...rest}>
       {Icon && <Icon aria-hidden />}
       {children}
     </button>

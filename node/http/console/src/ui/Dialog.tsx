@@ -1,47 +1,67 @@
+import { X } from "lucide-react";
 import {
-  Fragment,
+  createContext,
   type ReactElement,
   type ReactNode,
+  useContext,
   useEffect,
+  useEffectEvent,
   useId,
   useLayoutEffect,
   useRef,
+  useState,
 } from "react";
-import { createStore } from "@/lib";
+import { useMayCall } from "@/api";
+import { createStore, here, navigate, parseRoute } from "@/lib";
 import { Button, type ButtonProps } from "./Button";
-import { Form, type FormProps } from "./Form";
+import { BusyContext, Form, type FormProps } from "./Form";
 import type { Fields } from "./fieldSpecs";
 import { Text } from "./Text";
+import { type Named, reportUse } from "./usage";
 
-const current = createStore<ReactElement | undefined>(undefined);
+const current = createStore<{ key: number; dialog: ReactElement } | undefined>(undefined);
+const InHost = createContext(false);
 let opened = 0;
 
 /** Shows a Dialog outside the page, so that it outlives a row that a refresh removes. */
-export const openDialog = (dialog: ReactElement) =>
-  current.set(<Fragment key={++opened}>{dialog}</Fragment>);
+export const openDialog = (dialog: ReactElement) => current.set({ key: ++opened, dialog });
 export const closeDialog = () => current.set(undefined);
 
-/** A dialog stays open while its outcome is pending. */
-const isBusy = () => document.querySelector('dialog form[aria-busy="true"]') !== null;
-
 export function DialogHost() {
-  useEffect(() => {
-    const leave = () => isBusy() || closeDialog();
-    addEventListener("hashchange", leave);
-    return () => removeEventListener("hashchange", leave);
-  }, []);
-  return current.useValue();
+  const { key, dialog } = current.useValue() ?? {};
+  return (
+    <InHost key={key} value>
+      {dialog}
+    </InHost>
+  );
 }
 
-interface DialogProps {
+interface DialogProps extends Named {
   title: string;
   wide?: boolean;
+  /** It cannot be closed. */
+  mandatory?: boolean;
   onClose?: () => void;
   children: ReactNode;
 }
 
-/** Modal for as long as it is rendered. */
-export function Dialog({ title, wide, onClose = closeDialog, children }: DialogProps) {
+/** Modal for as long as it is rendered. It stays open while its form's outcome is pending. */
+export function Dialog({
+  title,
+  wide,
+  mandatory,
+  source,
+  onClose = closeDialog,
+  children,
+}: DialogProps) {
+  const [busy, setBusy] = useState(false);
+  const endsWithRoute = useContext(InHost) && !busy;
+  useEffect(() => {
+    if (!endsWithRoute) return;
+    addEventListener("hashchange", closeDialog);
+    return () => removeEventListener("hashchange", closeDialog);
+  }, [endsWithRoute]);
+  useEffect(() => reportUse(source), [source]);
   const id = useId();
   const element = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
@@ -59,15 +79,28 @@ export function Dialog({ title, wide, onClose = closeDialog, children }: DialogP
         // A file input also fires this event.
         if (event.target !== event.currentTarget) return;
         event.preventDefault();
-        if (!isBusy()) onClose();
+        if (!busy && !mandatory) onClose();
       }}
       // Browsers do not let a page prevent a second Escape.
       onClose={() => element.current?.showModal()}
     >
-      <h2 id={id}>
-        <Text>{title}</Text>
-      </h2>
-      <div className="stack">{children}</div>
+      <div className="dialog-head">
+        <h2 id={id}>
+          <Text>{title}</Text>
+        </h2>
+        {!mandatory && (
+          <Button
+            kind="quiet"
+            icon={X}
+            aria-label="Close dialog"
+            disabled={busy}
+            onClick={onClose}
+          />
+        )}
+      </div>
+      <div className="stack">
+        <BusyContext value={setBusy}>{children}</BusyContext>
+      </div>
     </dialog>
   );
 }
@@ -90,22 +123,42 @@ export function FormDialog<const F extends Fields>({
 type ActionProps<F extends Fields> = Omit<FormDialogProps<F>, "title" | "submit"> &
   Pick<ButtonProps, "kind" | "icon"> & { label: string; title?: string; submit?: string };
 
-/** A button that opens a FormDialog, with the properties that it had at the click. */
+/**
+ * A button that opens a FormDialog. The open dialog follows the button's properties for as long as
+ * its title is the same, so that it never turns into another action. A text to `confirm` stays.
+ */
 export function Action<const F extends Fields>({
   label,
+  title = label,
   kind,
   icon,
   disabled,
-  ...dialog
+  ...form
 }: ActionProps<F>) {
+  const [click, setClick] = useState<{ key: number; title: string; confirm?: string }>();
+  const dialogWith = (confirm = form.confirm) => (
+    <FormDialog title={title} submit={label} {...form} confirm={confirm} />
+  );
+  function open() {
+    openDialog(dialogWith());
+    setClick({ key: opened, title, confirm: form.confirm });
+  }
+
+  const dialog = click?.title === title && dialogWith(click.confirm);
+  useEffect(() => {
+    if (dialog && current.get()?.key === click.key) current.set({ key: click.key, dialog });
+  }, [dialog, click]);
+
+  const linkable = useMayCall(form.method) && kind === "primary" && !disabled;
+  const followLink = useEffectEvent(() => {
+    if (!linkable || parseRoute(location.hash).params.dialog !== label) return;
+    navigate(here({ dialog: undefined }), { replace: true });
+    open();
+  });
+  useEffect(() => followLink(), []);
+
   return (
-    <Button
-      kind={kind}
-      icon={icon}
-      method={dialog.method}
-      disabled={disabled}
-      onClick={() => openDialog(<FormDialog title={label} submit={label} {...dialog} />)}
-    >
+    <Button kind={kind} icon={icon} method={form.method} disabled={disabled} onClick={open}>
       {label}
     </Button>
   );

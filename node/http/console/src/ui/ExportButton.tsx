@@ -2,7 +2,7 @@ import { Download } from "lucide-react";
 import { useEffect, useState } from "react";
 import { BYTE_ORDER_MARK, type Cell, count, csv, download, plural } from "@/lib";
 import { Button } from "./Button";
-import { closeDialog, Dialog, openDialog } from "./Dialog";
+import { Dialog, openDialog } from "./Dialog";
 import { ErrorNotice } from "./Notice";
 import { toast } from "./Toast";
 
@@ -45,9 +45,6 @@ export function ExportButton({ label = "Export CSV", file, header, pages }: Expo
       openDialog(
         <Dialog title="Nothing was exported">
           <ErrorNotice error={error} />
-          <div className="form-buttons">
-            <Button onClick={closeDialog}>Close</Button>
-          </div>
         </Dialog>,
       );
     } finally {

@@ -3,6 +3,9 @@ import type { InputHTMLAttributes, ReactNode } from "react";
 /** Titles by value. */
 export type Options = Readonly<Record<string, string>>;
 
+export const optionsOf = (names: readonly string[] = []): Options =>
+  Object.fromEntries(names.map((name) => [name, name]));
+
 type Attributes<K extends keyof InputHTMLAttributes<never>> = Pick<InputHTMLAttributes<never>, K>;
 
 interface Common<Value> {

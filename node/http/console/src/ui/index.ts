@@ -8,6 +8,7 @@ export * from "./fieldSpecs";
 export * from "./layout";
 export * from "./links";
 export * from "./Notice";
+export * from "./Restricted";
 export * from "./Status";
 export * from "./Table";
 export * from "./Text";

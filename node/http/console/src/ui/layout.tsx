@@ -1,5 +1,6 @@
 import { ChevronRight, Inbox, type LucideIcon, Search, X } from "lucide-react";
 import { type ReactNode, useEffect, useId, useRef } from "react";
+import { useMayOpen } from "@/api";
 import { href, navigate, type Params, useRoute, visible } from "@/lib";
 import type { Tone } from "./Status";
 import { Text } from "./Text";
@@ -125,9 +126,11 @@ export function Card({ title, note, actions, className = "", children }: CardPro
 /** Links that set the parameter `tab`. The first tab has the key "". */
 export function Tabs({ tabs, keep }: { tabs: Record<string, ReactNode>; keep?: Params }) {
   const { page, params } = useRoute();
+  const mayOpen = useMayOpen();
+  const usable = Object.entries(tabs).filter(([tab]) => mayOpen(href(page, { tab })));
   return (
     <nav className="tabs" aria-label="Views">
-      {Object.entries(tabs).map(([tab, title]) => (
+      {usable.map(([tab, title]) => (
         <a
           key={tab}
           href={href(page, { ...keep, tab })}

@@ -1,7 +1,8 @@
+import { useMayOpen } from "@/api";
 import { count, to } from "@/lib";
 import { None, Text } from "./Text";
 
-/** A link whose text comes from users. */
+/** A link whose text comes from users. A role that may not open it gets only the text. */
 export function TextLink({
   href,
   children,
@@ -11,14 +12,14 @@ export function TextLink({
   children: string;
   mono?: boolean;
 }) {
+  const mayOpen = useMayOpen();
   if (!children) return <None />;
-  return (
-    <a href={href}>
-      <Text clip mono={mono}>
-        {children}
-      </Text>
-    </a>
+  const text = (
+    <Text clip mono={mono}>
+      {children}
+    </Text>
   );
+  return mayOpen(href) ? <a href={href}>{text}</a> : text;
 }
 
 /** Searches for the mail to an address, or `from` it. */

@@ -1,28 +1,39 @@
 import { type Concern, ConcernTarget_Kind as Kind, Mood } from "@proto/overview_pb";
-import { useSession } from "@/api";
-import { partsOf } from "@/features/actions/remedy";
-import { ResumeButton } from "@/features/destinations/pauses";
+import { useState } from "react";
+import { useMayOpen, useOverview } from "@/api";
+import { RemedyButton } from "@/features/actions/RemedyButton";
 import { QueueButton } from "@/features/queue/QueueButton";
-import { shortTime } from "@/lib";
-import { Age, Badge, Copyable, StatusIcon, Text, toneOf } from "@/ui";
-import { remedyOf } from "./targets";
+import { count, shortTime } from "@/lib";
+import { Age, Badge, Button, Prose, StatusIcon, Text, toneOf } from "@/ui";
+import { viewOfConcern } from "./targets";
 import "./overview.css";
 
+const SHOWN_AT_FIRST = 10;
+
 /** The remedies that need no further look. `since` is absent for a destination without queued mail. */
-function QuickAction({ concern: { target, subject, remedy, since } }: { concern: Concern }) {
-  if (!useSession() || !target?.name) return null;
+function QuickAction({ concern }: { concern: Concern }) {
+  const { target, subject, remedy, since, rateLimited } = concern;
+  if (!target?.name || rateLimited) return null;
   const { kind, name } = target;
   if (kind === Kind.DESTINATION && since)
     return <QueueButton verb="retry" mail={{ destination: name }} />;
   if (kind === Kind.NEXT_HOP) return <QueueButton verb="retry" mail={{ "next-hop": name }} />;
-  const { verb, operand, options } = partsOf(remedy);
-  const resumes = (kind === Kind.PAUSE || kind === Kind.PRIMARY) && verb === "destination resume";
-  return resumes && <ResumeButton subject={subject} scope={{ destination: operand, ...options }} />;
+  return <RemedyButton remedy={remedy} subject={subject} only="dialog" />;
+}
+
+/** People know a primary by its domains. */
+function useSubject({ subject, target }: Concern): string {
+  const primaries = useOverview().data?.hosted?.primaries;
+  const found = primaries?.find(({ primary }) => primary === target?.name);
+  if (target?.kind !== Kind.PRIMARY || !found?.firstDomain) return subject;
+  return found.firstDomain + (found.domains > 1 ? ` and ${count(found.domains - 1)} more` : "");
 }
 
 function Item({ concern }: { concern: Concern }) {
-  const { mood, subject, text, advice, command, since, until, detail } = concern;
-  const [label, route] = remedyOf(concern);
+  const { mood, text, advice, remedy, since, until, detail } = concern;
+  const subject = useSubject(concern);
+  const mayOpen = useMayOpen();
+  const [label, route] = viewOfConcern(concern);
   return (
     <li>
       <div className="concern-head">
@@ -38,17 +49,25 @@ function Item({ concern }: { concern: Concern }) {
         )}
         <span className="push" />
         <QuickAction concern={concern} />
-        <a className="button small" href={route}>
-          {label}
-        </a>
+        {mayOpen(route) && (
+          <a className="button small" href={route}>
+            {label}
+          </a>
+        )}
       </div>
       <details>
         <summary>
-          <Text>{until ? `paused until ${shortTime(until)}: ${detail}` : text}</Text>
+          <span>
+            <Prose>{until ? `paused until ${shortTime(until)}: ${detail}` : text}</Prose>
+          </span>
         </summary>
         <div className="stack tight">
-          {advice && <Text>{advice}</Text>}
-          {command && <Copyable label="Copy the command">{command}</Copyable>}
+          {advice && (
+            <p>
+              <Prose>{advice}</Prose>
+            </p>
+          )}
+          <RemedyButton remedy={remedy} only="command" />
         </div>
       </details>
     </li>
@@ -56,15 +75,22 @@ function Item({ concern }: { concern: Concern }) {
 }
 
 export function Concerns({ concerns }: { concerns: Concern[] }) {
+  const [all, setAll] = useState(false);
+  const shown = all ? concerns : concerns.slice(0, SHOWN_AT_FIRST);
   // The text changes with each refresh, so it cannot be part of the key.
   const names = concerns.map(({ subject, command }) => `${subject} ${command}`);
   const keyOf = (index: number) =>
     `${names[index]} ${names.slice(0, index).filter((name) => name === names[index]).length}`;
   return (
     <ul className="concerns" aria-label="Problems">
-      {concerns.map((concern, index) => (
+      {shown.map((concern, index) => (
         <Item key={keyOf(index)} concern={concern} />
       ))}
+      {shown.length < concerns.length && (
+        <li>
+          <Button onClick={() => setAll(true)}>Show all {concerns.length}</Button>
+        </li>
+      )}
     </ul>
   );
 }

@@ -2,7 +2,7 @@ import { type Concern, ConcernTarget_Kind as Kind } from "@proto/overview_pb";
 import { href, to } from "@/lib";
 
 /** The view in which a concern can be resolved. */
-export function remedyOf({ target, check }: Concern): [label: string, route: string] {
+export function viewOfConcern({ target, check }: Concern): [label: string, route: string] {
   const { kind = Kind.KIND_UNSET, name = "" } = target ?? {};
   const doctor: [string, string] = ["Diagnose", href("doctor")];
   if (check && kind !== Kind.SENDING_DOMAIN) return doctor;
@@ -20,9 +20,9 @@ export function remedyOf({ target, check }: Concern): [label: string, route: str
     [Kind.AUTOMATIC_ACTION]: ["Show action", href("actions")],
     [Kind.PRIMARY]: ["Show domains", href("hosted", name ? { primary: name } : { down: 1 })],
     [Kind.SENDING_DOMAIN]: ["Fix DNS", to.sendingDomain(name)],
-    [Kind.USER]: ["Show sender", to.sender(name)],
+    [Kind.USER]: ["Show user", to.sender(name)],
     [Kind.SECRET]: ["Show secrets", href("policy", { tab: "secrets" })],
-    [Kind.STREAM]: ["Show policy", href("policy")],
+    [Kind.STREAM]: ["Show streams", href("settings", { tab: "streams" })],
     [Kind.CERTIFICATE]: doctor,
   };
   // A newer node may know more kinds.

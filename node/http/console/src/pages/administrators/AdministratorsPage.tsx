@@ -1,7 +1,7 @@
 import { Accounts } from "@proto/accounts_pb";
-import { useMayCall, useRead } from "@/api";
+import { useRead } from "@/api";
 import { useParams } from "@/lib";
-import { Loaded, Notice, Page, Tabs } from "@/ui";
+import { Loaded, Page, Tabs } from "@/ui";
 import { AccountTable } from "./AccountTable";
 import { AddAccount } from "./accountActions";
 import { RevokeCertificate, Revoked } from "./Revoked";
@@ -9,17 +9,14 @@ import { AddToken, TokenTable } from "./TokenTable";
 
 export default function AdministratorsPage() {
   const { tab } = useParams();
-  const enabled = useMayCall(Accounts.method.accountList);
-  const list = useRead(Accounts.method.accountList, {}, { enabled });
+  const list = useRead(Accounts.method.accountList, {});
   const add = tab === "tokens" ? <AddToken accounts={list.data?.accounts ?? []} /> : <AddAccount />;
-  const accounts = enabled ? (
+  const accounts = (
     <Loaded query={list}>
       {(data) =>
         tab === "tokens" ? <TokenTable accounts={data.accounts} /> : <AccountTable list={data} />
       }
     </Loaded>
-  ) : (
-    <Notice>Only operators can see accounts and their tokens.</Notice>
   );
   return (
     <Page

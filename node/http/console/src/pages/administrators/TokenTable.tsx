@@ -22,6 +22,7 @@ export function AddToken({ accounts }: { accounts: Account[] }) {
         days: {
           label: "Valid for (days)",
           type: "number",
+          errorsOf: ["lifetimeSeconds"],
           min: 1,
           max: 3650,
           initial: 90,

@@ -7,7 +7,7 @@ import { Concerns } from "@/features/overview/Concerns";
 import { Age, Button, Card, Empty, ErrorNotice, Notice, Page } from "@/ui";
 import { Report } from "./Report";
 
-/** What the nodes have found by themselves, or in anybody's last run. Every role may see it. */
+/** What the nodes have found by themselves, or in anybody's last run. */
 function KnownProblems() {
   const { data } = useOverview();
   const concerns = data?.concerns.filter(({ check }) => check) ?? [];

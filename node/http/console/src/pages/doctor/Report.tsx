@@ -1,10 +1,10 @@
 import type { DoctorFinding } from "@proto/doctor_pb";
 import { Check } from "lucide-react";
 import { useOverview } from "@/api";
-import { remedyOf } from "@/features/overview/targets";
+import { viewOfConcern } from "@/features/overview/targets";
 import { DnsRecords } from "@/features/sending-domains/DnsRecords";
 import { here, href, navigate, useParams } from "@/lib";
-import { Card, Copyable, Empty, Figure, Segments, Status, Text, TextLink, type Tone } from "@/ui";
+import { Card, Copyable, Empty, Figure, Prose, Segments, Status, TextLink, type Tone } from "@/ui";
 import "@/features/sending-domains/domains.css";
 import "./doctor.css";
 
@@ -18,17 +18,18 @@ const VERDICTS: { verdict: string; tone: Tone; word: string }[] = [
 const rankOf = (finding: DoctorFinding) =>
   VERDICTS.findIndex(({ verdict }) => verdict === finding.verdict);
 
+/** DoctorFinding.subject has these forms in every release. */
 function routeOf(subject: string): string {
   const [kind, name] = subject.split(" ");
   if (kind === "node") return href("cluster", { node: name });
-  if (kind === "stream") return href("policy");
+  if (kind === "stream") return href("settings", { tab: "streams" });
   return subject.includes(".") ? href("sending-domains", { name: subject }) : href("cluster");
 }
 
 /** A link if the overview has the same problem, and otherwise the command. */
 function Remedy({ command }: { command: string }) {
   const concern = useOverview().data?.concerns.find((one) => one.command === command);
-  const [label, route] = concern ? remedyOf(concern) : [];
+  const [label, route] = concern ? viewOfConcern(concern) : [];
   if (route && route !== href("doctor"))
     return (
       <a className="button small" href={route}>
@@ -46,7 +47,9 @@ function Finding({ finding }: { finding: DoctorFinding }) {
       <Status tone={tone}>{word}</Status>
       <strong>{check}</strong>
       <div className="stack tight">
-        <Text>{text}</Text>
+        <p>
+          <Prose>{text}</Prose>
+        </p>
         <DnsRecords records={publish} />
         {command && command !== "holdfast doctor" && publish.length === 0 && (
           <Remedy command={command} />

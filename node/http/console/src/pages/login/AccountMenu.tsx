@@ -27,9 +27,6 @@ function tell(title: string, problem: unknown, onClose: () => void) {
   openDialog(
     <Dialog title={title} onClose={onClose}>
       <ErrorNotice error={problem} />
-      <div className="form-buttons">
-        <Button onClick={onClose}>Close</Button>
-      </div>
     </Dialog>,
   );
 }

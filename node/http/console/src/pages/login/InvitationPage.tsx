@@ -1,9 +1,9 @@
 import { type InvitationShowResponse, Sessions } from "@proto/accounts_pb";
 import { useEffect, useState } from "react";
-import { read, roleName } from "@/api";
+import { FieldError, read, roleName } from "@/api";
 import { CODE, enterConsole, PASSWORD } from "@/features/login/LoginForm";
 import { href } from "@/lib";
-import { Copyable, ErrorNotice, FieldError, Form, Loading } from "@/ui";
+import { Copyable, ErrorNotice, Form, Loading } from "@/ui";
 import { QrCode } from "./QrCode";
 
 function Enrolment({ token, invitation }: { token: string; invitation: InvitationShowResponse }) {

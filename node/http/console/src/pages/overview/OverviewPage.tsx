@@ -1,7 +1,8 @@
+import { Doctor } from "@proto/doctor_pb";
 import type { OverviewResponse, SeriesResponse, WaitingMail } from "@proto/overview_pb";
 import { Check } from "lucide-react";
 import { useMemo } from "react";
-import { useOverview, useSession } from "@/api";
+import { useMayCall, useOverview, useSession } from "@/api";
 import { Chart } from "@/charts/Chart";
 import { OutcomeFigure, Sparkline } from "@/charts/figures";
 import { DELIVERIES, MEASURES, seriesOfDay } from "@/charts/series";
@@ -11,6 +12,7 @@ import { Headline } from "@/features/overview/Headline";
 import { NodeTable } from "@/features/overview/NodeTable";
 import { count, href, to } from "@/lib";
 import { Age, Badge, Card, Empty, Figure, Loaded, Page } from "@/ui";
+import { FirstSteps } from "./FirstSteps";
 import { Destinations, Mailings, Primaries } from "./summaries";
 import "@/features/overview/overview.css";
 
@@ -30,6 +32,7 @@ function QueueFigure({ waiting, series }: { waiting?: WaitingMail; series?: Seri
 }
 
 function Attention({ overview: { concerns } }: { overview: OverviewResponse }) {
+  const mayDiagnose = useMayCall(Doctor.method.diagnose);
   return (
     <Card
       className="overview-attention"
@@ -40,7 +43,11 @@ function Attention({ overview: { concerns } }: { overview: OverviewResponse }) {
         <Concerns concerns={concerns} />
       ) : (
         <Empty title="Nothing needs attention" icon={Check}>
-          <a href={href("doctor")}>Doctor</a> also checks DNS, certificates and ports.
+          {mayDiagnose && (
+            <>
+              <a href={href("doctor")}>Doctor</a> also checks DNS, certificates and ports.
+            </>
+          )}
         </Empty>
       )}
     </Card>
@@ -55,6 +62,7 @@ function Details({ overview }: { overview: OverviewResponse }) {
   const series = session ? query.data : ofDay;
   return (
     <>
+      <FirstSteps overview={overview} />
       <div className="figures">
         <OutcomeFigure outcome="accepted" series={series} />
         <OutcomeFigure outcome="delivered" series={series} />
@@ -62,18 +70,20 @@ function Details({ overview }: { overview: OverviewResponse }) {
         <QueueFigure waiting={overview.waiting} series={series} />
       </div>
       <div className="overview-middle" style={{ ["--node-rows" as string]: overview.nodes.length }}>
-        <Card
-          title="Traffic"
-          note={!session && "Last 24 hours"}
-          actions={session && <PeriodSwitch />}
-        >
-          <Loaded query={{ ...query, data: series }}>
-            {(data) => <Chart label="Traffic" series={data} measures={DELIVERIES} />}
-          </Loaded>
-        </Card>
         <Attention overview={overview} />
+        <div className="stack">
+          <Card
+            title="Traffic"
+            note={!session && "Last 24 hours"}
+            actions={session && <PeriodSwitch />}
+          >
+            <Loaded query={{ ...query, data: series }}>
+              {(data) => <Chart label="Traffic" series={data} measures={DELIVERIES} />}
+            </Loaded>
+          </Card>
+          <NodeTable nodes={overview.nodes} />
+        </div>
       </div>
-      <NodeTable nodes={overview.nodes} />
       <Destinations overview={overview} />
       <div className="columns">
         {mailings.length > 0 && <Mailings mailings={mailings} />}

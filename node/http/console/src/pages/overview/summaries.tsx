@@ -45,7 +45,7 @@ export function Destinations({
         rowKey={(row) => row.destination}
         empty={
           <Empty title="No mail in the last hour">
-            To send some, add <a href={href("senders")}>a sender</a> or{" "}
+            To send some, add <a href={href("senders")}>a user</a> or{" "}
             <a href={href("hosted")}>a hosted domain</a>.
           </Empty>
         }

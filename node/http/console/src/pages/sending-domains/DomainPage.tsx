@@ -5,7 +5,7 @@ import { Download, RefreshCw } from "lucide-react";
 import { hasCode, useMayCall, useRead } from "@/api";
 import { zoneLine } from "@/features/sending-domains/DnsRecords";
 import { download, href, to } from "@/lib";
-import { Age, Button, Card, Loaded, Notice, Page } from "@/ui";
+import { Age, Button, Card, Loaded, Page } from "@/ui";
 import { Findings, Verdict } from "./Findings";
 import { Keys } from "./Keys";
 import { AddKey, RotateKeys } from "./keyActions";
@@ -60,14 +60,12 @@ export function DomainPage({ domain }: { domain: string }) {
         </>
       }
     >
-      {enabled ? (
+      {enabled && (
         <Card title="DNS check" note={check.data && <Age at={check.dataUpdatedAt} />}>
           <Loaded query={check}>
             {() => <Findings findings={findings} omit={keyRecords.map(({ name }) => name)} />}
           </Loaded>
         </Card>
-      ) : (
-        <Notice>DNS checks need the role helpdesk.</Notice>
       )}
       <Card
         title="DKIM keys"

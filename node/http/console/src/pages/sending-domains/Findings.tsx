@@ -1,6 +1,6 @@
 import type { DomainFinding } from "@proto/domains_pb";
 import { DnsRecords } from "@/features/sending-domains/DnsRecords";
-import { None, Status, Text, type Tone } from "@/ui";
+import { None, Prose, Status, type Tone } from "@/ui";
 
 /** The worst first. */
 const VERDICTS: { verdict: string; tone: Tone; word: string }[] = [
@@ -34,7 +34,9 @@ export function Findings({ findings, omit = [] }: { findings: DomainFinding[]; o
           <strong>{one.subject}</strong>
           <Verdict of={[one]} />
           <div className="stack tight">
-            <Text>{one.text}</Text>
+            <p>
+              <Prose>{one.detail?.text ?? one.text}</Prose>
+            </p>
             <DnsRecords records={one.publish.filter(({ name }) => !omit.includes(name))} />
           </div>
         </li>

@@ -24,6 +24,7 @@ export function AddKey({ domain }: { domain?: string }) {
         selector: { label: "Selector", placeholder: "Automatic", half: true },
         algorithm: {
           label: "Algorithm",
+          errorsOf: ["ed25519", "bits"],
           options: { rsa: "RSA, 2048 bits", ed25519: "Ed25519, in addition to RSA" },
           half: true,
         },

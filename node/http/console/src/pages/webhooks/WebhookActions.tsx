@@ -1,7 +1,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { type Webhook, Webhooks } from "@proto/webhook_pb";
 import { change } from "@/api";
-import { holdfast, href, label, navigate, parseDuration } from "@/lib";
+import { DURATION_PATTERN, holdfast, href, label, navigate, parseDuration } from "@/lib";
 import { Action, REASON } from "@/ui";
 import { EditWebhook, LISTMONK_SECRET, NewSecret } from "./WebhookSettings";
 
@@ -17,6 +17,7 @@ function RotateSecret({ webhook: { name, settings } }: { webhook: Webhook }) {
       fields={{
         keep: {
           label: "The old secret also signs for",
+          errorsOf: ["keepOldSeconds"],
           options: { "1d": "One day", "7d": "One week", "": "No time" },
           when: () => format === "standard",
         },
@@ -78,6 +79,7 @@ export function WebhookActions({ webhook }: { webhook: Webhook }) {
           since: {
             label: "Events of the last",
             initial: "1h",
+            pattern: DURATION_PATTERN,
             required: true,
             hint: "Such as 30m, 12h or 2d.",
           },

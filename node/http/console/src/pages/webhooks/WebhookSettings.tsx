@@ -2,7 +2,8 @@ import { create } from "@bufbuild/protobuf";
 import { type Webhook, WebhookSettingsSchema, Webhooks } from "@proto/webhook_pb";
 import { Plus } from "lucide-react";
 import { change } from "@/api";
-import { holdfast, splitList } from "@/lib";
+import { STREAM, USER } from "@/features/choices";
+import { holdfast } from "@/lib";
 import { Action, Copyable, type Fields, Notice, REASON, type Values } from "@/ui";
 
 const { webhookAdd, webhookUpdate } = Webhooks.method;
@@ -11,6 +12,28 @@ export const FORMATS: Record<string, string> = {
   standard: "Standard Webhooks",
   mailgun: "Mailgun",
   listmonk: "listmonk",
+};
+
+/** As in node/runtime/history/event_reader.cc. */
+const EVENT_TYPES = {
+  accepted: "Accepted",
+  delivered: "Delivered",
+  deferred: "Deferred",
+  bounced: "Bounced",
+  expired: "Expired",
+  suppressed: "Suppressed",
+  removed: "Removed",
+  held: "Held",
+  released: "Released",
+  complained: "Complained",
+  unsubscribed: "Unsubscribed",
+  unclassified: "Unclassified report",
+  missing: "Missing events",
+  action_began: "Action began",
+  action_ended: "Action ended",
+  unreported: "Unreported failure",
+  evicted: "Evicted copy",
+  digest: "Digest",
 };
 
 export const LISTMONK_SECRET = {
@@ -49,12 +72,13 @@ function fieldsOf(settings = create(WebhookSettingsSchema)) {
     },
     types: {
       label: "Events",
-      initial: settings.types.join(", "),
-      placeholder: "All",
-      hint: "Such as accepted, delivered, deferred, bounced, complained, unsubscribed.",
+      type: "multiple",
+      options: EVENT_TYPES,
+      initial: settings.types,
+      hint: "With none selected, it gets all but the last five.",
     },
-    user: { label: "Sender", initial: settings.user, placeholder: "All", half: true },
-    stream: { label: "Stream", initial: settings.stream, placeholder: "All", half: true },
+    user: { ...USER, initial: settings.user, placeholder: "All", half: true },
+    stream: { ...STREAM, initial: settings.stream, placeholder: "All", half: true },
   } satisfies Fields;
 }
 
@@ -62,11 +86,11 @@ function fieldsOf(settings = create(WebhookSettingsSchema)) {
 type Typed = Values<ReturnType<typeof fieldsOf>>;
 
 function settingsOf({ url, allow_http, types, user, stream }: Typed) {
-  return { url, allowHttp: allow_http, types: splitList(types), user, stream };
+  return { url, allowHttp: allow_http, types, user, stream };
 }
 
 function optionsOf({ allow_http, types, user, stream }: Typed) {
-  return { "allow-http": allow_http, types: splitList(types).join(), user, stream };
+  return { "allow-http": allow_http, types: types.join(), user, stream };
 }
 
 export function AddWebhook() {
@@ -103,7 +127,9 @@ export function AddWebhook() {
 export function EditWebhook({ webhook: { name, settings } }: { webhook: Webhook }) {
   const specs = fieldsOf(settings);
   const changed = (typed: Typed) =>
-    (Object.keys(specs) as (keyof Typed)[]).filter((key) => typed[key] !== specs[key].initial);
+    (Object.keys(specs) as (keyof Typed)[]).filter(
+      (key) => String(typed[key]) !== String(specs[key].initial),
+    );
 
   function command({ reason, ...typed }: Typed & { reason: string }) {
     // A list passes an empty value on.

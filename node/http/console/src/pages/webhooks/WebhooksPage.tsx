@@ -62,7 +62,7 @@ function WebhookPanel({ webhook }: { webhook: Webhook }) {
           Changes: <a href={href("audit", { object: webhook.name })}>Show who changed it</a>,
           Format: FORMATS[settings?.format || "standard"],
           Events: eventsOf(webhook),
-          Sender: settings?.user ? <SenderLink name={settings.user} /> : "All",
+          User: settings?.user ? <SenderLink name={settings.user} /> : "All",
           Stream: settings?.stream || "All",
           Authentication: webhook.basicAuth && "Basic",
           "Certificate authority": settings?.authority && "Its own",

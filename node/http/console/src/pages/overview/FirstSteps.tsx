@@ -1,0 +1,96 @@
+import { Accounts } from "@proto/accounts_pb";
+import { Admin } from "@proto/admin_pb";
+import { Dkim } from "@proto/dkim_pb";
+import { Overview, type OverviewResponse } from "@proto/overview_pb";
+import { Users } from "@proto/users_pb";
+import { Circle, CircleCheck } from "lucide-react";
+import { useEffect, useState } from "react";
+import { useMayCall, useRead } from "@/api";
+import { recall, remember } from "@/lib";
+import { Badge, Button, Card, Text } from "@/ui";
+import { type Step, stepsOf } from "./steps";
+
+/** "open" once this browser has shown the list, and "closed" after Hide. */
+const STORAGE_KEY = "holdfast.first-steps";
+/** The node shortens the period to the 30 days that it keeps. */
+const ALL_TRAFFIC = { since: { seconds: 1n }, stepSeconds: 86_400 };
+
+function Item({ step, next }: { step: Step; next: boolean }) {
+  const Icon = step.done ? CircleCheck : Circle;
+  return (
+    <li className={step.done ? "done" : undefined}>
+      <Icon role="img" aria-label={step.done ? "Done" : "To do"} />
+      <div>
+        <strong>{step.title}</strong> {step.optional && !step.done && <Badge>Optional</Badge>}
+        <p className="soft">
+          <Text>{step.text}</Text>
+        </p>
+      </div>
+      <div className="row">
+        {Object.entries(step.links).map(([label, route], index) => (
+          <a key={label} className={`button ${next && index === 0 ? "primary" : ""}`} href={route}>
+            {label}
+          </a>
+        ))}
+      </div>
+    </li>
+  );
+}
+
+function Checklist({
+  overview,
+  delivered,
+  onHide,
+}: {
+  overview: OverviewResponse;
+  delivered: boolean;
+  onHide: () => void;
+}) {
+  useEffect(() => remember(STORAGE_KEY, "open"), []);
+  const accounts = useRead(Accounts.method.accountList, {}).data?.accounts;
+  const policy = useRead(Admin.method.policyShow, {}).data?.summary;
+  const users = useRead(Users.method.userList, {}).data?.users;
+  const keys = useRead(Dkim.method.dkimList, {}).data?.keys;
+  if (!accounts || !policy || !users || !keys) return null;
+  const steps = stepsOf({
+    accounts,
+    policy,
+    users,
+    keys,
+    hosted: Boolean(overview.hosted),
+    delivered,
+  });
+  const next = steps.find(({ done, optional }) => !done && !optional);
+  return (
+    <Card
+      title="First steps"
+      note={`${steps.filter(({ done }) => done).length} of ${steps.length} done`}
+      actions={
+        <Button kind={next ? "quiet" : "primary"} onClick={onHide}>
+          Hide
+        </Button>
+      }
+    >
+      <ol className="steps">
+        {steps.map((step) => (
+          <Item key={step.title} step={step} next={step === next} />
+        ))}
+      </ol>
+    </Card>
+  );
+}
+
+/** For operators of a cluster that has delivered no mail. It then stays until they hide it. */
+export function FirstSteps({ overview }: { overview: OverviewResponse }) {
+  const [closed, setClosed] = useState(() => recall(STORAGE_KEY) === "closed");
+  const wanted = useMayCall(Accounts.method.accountList) && !closed;
+  const today = Boolean(overview.day?.delivered.some(Boolean));
+  const month = useRead(Overview.method.series, ALL_TRAFFIC, { enabled: wanted && !today }).data;
+  const delivered = today || Boolean(month?.total?.counts?.delivered);
+  if (!wanted || !((month && !delivered) || recall(STORAGE_KEY) === "open")) return null;
+  const hide = () => {
+    remember(STORAGE_KEY, "closed");
+    setClosed(true);
+  };
+  return <Checklist overview={overview} delivered={delivered} onHide={hide} />;
+}

@@ -1,0 +1,49 @@
+// A node without a policy, accounts or mail.
+import assert from "node:assert/strict";
+import { Cluster } from "../cluster.mjs";
+import { DESKTOP, PHONE } from "../user.mjs";
+
+export const dialogs = {
+  async "the checklist leads from an empty node to a delivery"({ user }) {
+    const settings = { ...user.settings, ...user.settings.empty };
+    const node = new Cluster(settings);
+    const root = await user.another({}, settings);
+    await root.open(`login/${(await node.json("console", "--local")).link.token}`);
+    await root.sees("0 of 6 done");
+    await root.picture("first run");
+    const last = await root.control("Show messages").boundingBox();
+    assert.ok(last.y + last.height < DESKTOP.height, "the list is not on the first screen");
+    for (const size of [PHONE, DESKTOP]) {
+      await root.page.setViewportSize(size);
+      await root.settle();
+      await root.audit();
+    }
+    const overviewSays = async (text) => {
+      await root.open();
+      await root.sees(text);
+    };
+
+    await root.submit("Add administrator", { Name: "ada", Role: "operator" });
+    await overviewSays("1 of 6 done");
+    await root.click("Add hosted domain");
+    await root.click("Close dialog");
+    await root.open();
+    await root.submit("Add user", { Name: "shop" });
+    await overviewSays("2 of 6 done");
+    await root.submit("Add sending domain", { Domain: "first.example" });
+    await overviewSays("The key of first.example signs once");
+    await node.cli("policy", "apply", "-", {
+      input: `postmaster_address: "it@first.example" routes { destination: "*" next_hop: "${settings.provider}" }`,
+    });
+    await root.sees("Mail leaves through smtp.provider.example.");
+    await root.sees("4 of 6 done");
+    await node.send({ to: "jane@inbox.example" });
+    await root.sees("5 of 6 done");
+    await root.click("Hide");
+    await root.page.reload();
+    for (const one of [root, user]) {
+      await one.page.locator(".u-over").waitFor();
+      assert.equal(await one.page.getByText("First steps").count(), 0);
+    }
+  },
+};
