@@ -34,6 +34,8 @@ PAUSED = "oldmail.example"  # By an operator.
 BLOCKING = "strict.example"  # Refuses this relay, which causes an automatic pause.
 HOSTED = ("lawfirm.example", "architects.example", "clinic.example")  # Delivered mail is kept.
 HOSTED_DOWN = "bakery.example"  # Its primary is unreachable.
+# Nodes on loopback cannot be its MX hosts, which causes a warning. Below SHOP, that domain would have it too.
+RETURNS = "bounce.fernway-news.example"
 MAILBOXES = ("info", "jane", "paul", "accounts", "former.partner")
 
 POLICY = f"""
@@ -45,7 +47,7 @@ recipient_delimiter: "+"
 
 domain_profiles {{ name: "partners" keep_delivered: "7d" down_after: "5s" return_guard: "1s" }}
 streams {{ name: "receipts" default_for: "shop" }}
-streams {{ name: "news" kind: BULK return_domain: "bounce.{SHOP}" }}
+streams {{ name: "news" kind: BULK return_domain: "{RETURNS}" }}
 # No stream uses this pool: nodes on one machine cannot have addresses of their own.
 pools {{ name: "marketing" addresses {{ ip: "198.51.100.41" ehlo_name: "out1.{SHOP}" warm_up {{}} }} }}
 """
@@ -78,7 +80,6 @@ class SampleCluster:
             name = f"relay{number}.{SHOP}"
             node.config.write_text(node.config.read_text().replace(cluster_module.host_name(number), name))
             self.servers.publish(name, dns_responder.A, "127.0.0.1")
-            self.servers.publish(f"bounce.{SHOP}", dns_responder.MX, f"10 {name}")
             node.data.mkdir(mode=0o700)
             (node.data / "statistics").write_bytes(statistics)
 
@@ -131,7 +132,7 @@ class SampleCluster:
             self.send_one()
         newsletter = cases.wait_until(lambda: self.servers.last_newsletter, SECONDS, "a newsletter is delivered")
         with self._connect(self.nodes[0]) as client:
-            client.sendmail("", [f"fbl@bounce.{SHOP}"], sample_mail.complaint(newsletter))
+            client.sendmail("", [f"fbl@{RETURNS}"], sample_mail.complaint(newsletter))
         cases.wait_until(lambda: "former.partner" in self._cli("kept", "list", "--failed"), SECONDS,
                          "a dead letter", poll=0.3)
 
@@ -140,9 +141,10 @@ class SampleCluster:
             self._cli("user", "add", user, "--senders", f"@{SHOP}", "--contact", f"it@{SHOP}",
                       "--rate-limit", "20000/1h", "--password-stdin", text=self.password)
         self._cli("user", "key", "add", "shop")
-        for domain in (SHOP, f"bounce.{SHOP}"):
+        for domain in (SHOP, RETURNS):
             self.servers.publish(domain, dns_responder.TXT, "v=spf1 ip4:127.0.0.0/8 -all")
-        self.servers.publish(SHOP, dns_responder.MX, "10 mx.mailhost.example")
+            self.servers.publish(domain, dns_responder.MX, f"10 mx.{SHOP}")
+        self.servers.publish(f"mx.{SHOP}", dns_responder.A, "127.0.9.1")
         self.servers.publish(f"_dmarc.{SHOP}", dns_responder.TXT, f"v=DMARC1; p=quarantine; rua=mailto:dmarc@{SHOP}")
         for record in self.nodes[0].cli_json("dkim", "add", SHOP)["key"]["records"]:
             self.servers.publish(record["name"], dns_responder.TXT, record["value"])
