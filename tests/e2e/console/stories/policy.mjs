@@ -57,8 +57,7 @@ export const stories = {
     await user.sees(/^\+.*mine\.example/, user.scope);
     await user.tabTo("Apply");
     await cluster.until(
-      async () =>
-        (await cluster.cli("policy", "show")).includes('"mine.example" connections_max: 2'),
+      async () => /"mine.example"\s+connections_max: 2/.test(await cluster.cli("policy", "show")),
       "the draft is applied",
     );
     assert.match(await cluster.cli("policy", "show"), /theirs\.example/);

@@ -67,6 +67,7 @@ export const dialogs = {
     await field(fallback, "User").fill("fernway");
     await field(fallback, "Password secret").selectOption("provider");
     await user.audit();
+    await user.picture("a route with a fallback");
     await apply(user, cluster, /^\+.*fallback/);
 
     await user.click("Rules");

@@ -25,7 +25,7 @@ function TextControl({ field, values, onChange, look }: ControlProps) {
   const [text, setText] = useState(values.join("\n"));
   const { control } = layoutOf(field);
   const isList = field.fieldKind === "list";
-  const isWhole = (line: string) => control === "lines" || initial.has(line) || line.includes('"');
+  const isWhole = (line: string) => control === "lines" || initial.has(line) || line.includes('"@');
   return (
     <Field
       {...look}
@@ -77,7 +77,8 @@ function UsersControl(props: ControlProps) {
   const names = data?.users.map(({ name }) => name) ?? [];
   if (error || (data && (names.length === 0 || names.length > CHECKBOXES_MAX)))
     return <TextControl {...props} />;
-  return <ChoiceControl {...props} options={titled(names)} />;
+  const any = props.field.parent.name === "MailRule" && { "*": "Any user" };
+  return <ChoiceControl {...props} options={{ ...titled(names), ...any }} />;
 }
 
 function PoolControl(props: ControlProps) {

@@ -27,7 +27,14 @@ function words(name: string): string {
 /** A fallback's fields are described once, in Route. */
 const ownerOf = ({ parent: { name } }: DescField) => (name === "Fallback" ? "Route" : name);
 
-const commentOf = (name: string) => COMMENTS[name]?.replace(/ \(docs\/\S+\)/g, "");
+/** A comment in the form's terms: examples without quotes, and labels for the names of fields. */
+const commentOf = (name: string) =>
+  COMMENTS[name]
+    ?.replace(/ \((docs\/\S+|`holdfast [^)]*)\)/g, "")
+    .replace(/"([^"]*)"|`[^`]*`|\b([a-z]+(?:_[a-z]+)+|true|false)\b/g, (all, example, word) => {
+      if (!word) return example ? `\`${example}\`` : all;
+      return word === "true" ? "Yes" : word === "false" ? "No" : `“${words(word)}”`;
+    });
 
 export const layoutOf = (field: DescField) => LAYOUTS[ownerOf(field)]?.fields?.[field.name] ?? {};
 

@@ -8,8 +8,11 @@ export function wholeNumber(text: string): string {
   return String(BigInt(text.replace(/\D/g, "")));
 }
 
+/** People copy values from the policy's text with their quotes. */
+const unquoted = (text: string) => text.trim().replace(/^"([^"]+)"$/, "$1");
+
 export function scalarOf(field: DescField, typed: string): string {
-  const text = typed.trim();
+  const text = unquoted(typed);
   if (field.scalar === ScalarType.STRING) return text;
   const [, amount, unit = ""] = /^(\d{1,6}(?:[.,]\d\d?)?)\s*([kmgt])i?b?$/i.exec(text) ?? [];
   if (!amount || !field.name.includes("bytes")) return wholeNumber(text);
@@ -23,6 +26,7 @@ export function listOf(typed: string, isWhole: (line: string) => boolean): strin
   return typed
     .split("\n")
     .flatMap((line) => (isWhole(line.trim()) ? line.trim() : line.split(/[\s,;]+/)))
+    .map(unquoted)
     .filter(Boolean);
 }
 

@@ -84,6 +84,13 @@ export const LAYOUTS: Record<string, Layout> = {
       TLS_VERIFY: { label: "Required and verified" },
     },
   },
+  InDoubtPolicy: {
+    fields: {
+      IN_DOUBT_RETRY: { label: "Retry" },
+      IN_DOUBT_HOLD: { label: "Hold" },
+      IN_DOUBT_BOUNCE: { label: "Bounce" },
+    },
+  },
   MailRule: {
     noun: "rule",
     ordered: true,
@@ -98,7 +105,7 @@ export const LAYOUTS: Record<string, Layout> = {
       Actions: ["rewrite_sender", "reject", "redirect_to", "copy_to"],
     },
     fields: {
-      users: { control: "users" },
+      users: { control: "users", hint: "Of SMTP AUTH or the HTTP API." },
       text: { label: "Reply text" },
       add_headers: { control: "lines" },
     },

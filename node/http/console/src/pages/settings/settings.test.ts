@@ -43,7 +43,7 @@ test("numbers, sizes and lists are read as people type them", () => {
   ]);
   assert.equal(scalarOf(LimitsSchema.field.recipientsMax, "1k"), "1k");
   assert.deepEqual(
-    listOf(" a,b; c\r\n\nd e", (line) => line === "d e"),
+    listOf(' a,"b"; c\r\n\nd e', (line) => line === "d e"),
     ["a", "b", "c", "d e"],
   );
 });
