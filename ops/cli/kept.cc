@@ -100,6 +100,12 @@ void PrintSkipped(const admin::SkippedCopies& skipped, const admin::RedeliverBeg
   }
 }
 
+void WarnOfRepeats(const admin::RedeliverBeginResponse& response, Session& session) {
+  if (response.redelivered_before() == 0) return;
+  session.err() << format("warning: the mail of {} was redelivered before, and may arrive twice\n",
+                          CountOf(response.redelivered_before(), "recipient"));
+}
+
 void CountRedelivery(Session& session, admin::RedeliverBeginRequest request) {
   admin::RedeliverBeginResponse total;
   do {
@@ -109,6 +115,7 @@ void CountRedelivery(Session& session, admin::RedeliverBeginRequest request) {
     total.set_recipients(total.recipients() + part.recipients());
     total.set_bytes(total.bytes() + part.bytes());
     total.set_told(total.told() + part.told());
+    total.set_redelivered_before(total.redelivered_before() + part.redelivered_before());
     admin::SkippedCopies& skipped = *total.mutable_skipped();
     skipped.set_told(skipped.told() + part.skipped().told());
     skipped.set_spam(skipped.spam() + part.skipped().spam());
@@ -128,6 +135,7 @@ void CountRedelivery(Session& session, admin::RedeliverBeginRequest request) {
   session.out() << format("would queue {} ({}) for {}\n", CountOf(total.messages(), "message"),
                           BytesText(total.bytes()), CountOf(total.recipients(), "recipient"));
   PrintTold(total.told(), session);
+  WarnOfRepeats(total, session);
   PrintSkipped(total.skipped(), request, "would skip", session);
 }
 
@@ -177,6 +185,7 @@ void RunRedeliver(Session& session, admin::RedeliverBeginRequest request) {
   if (request.dry_run()) return CountRedelivery(session, request);
   admin::RedeliverBeginResponse begun;
   if (!CallWithRetries(session, &KeptStub::RedeliverBegin, request, &begun)) return;
+  WarnOfRepeats(begun, session);
   if (!begun.incomplete().empty()) session.err() << "note: " << Shown(begun.incomplete()) << '\n';
   if (!session.json()) {
     session.out() << format(

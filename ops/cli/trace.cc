@@ -62,6 +62,20 @@ void PrintSuppressionsOf(const admin::TraceRequest& criteria, const EventStyle& 
   }
 }
 
+void PrintRedeliveries(const admin::TracedMessage& message, const EventStyle& style,
+                       std::ostream& out) {
+  for (const admin::TracedRecipient& recipient : message.recipients()) {
+    for (const admin::TracedRedelivery& one : recipient.redeliveries()) {
+      out << Shown(
+                 format("{}  redelivery  {}  to {}{}  {}", MomentText(one.time(), style.zone),
+                        one.queue_id(), one.to(),
+                        one.to() == recipient.address() ? "" : " instead of " + recipient.address(),
+                        one.outcome()))
+          << '\n';
+    }
+  }
+}
+
 void PrintMessages(const admin::TraceResponse& response, Session& session) {
   EventStyle style;
   style.zone = absl::LocalTimeZone();
@@ -80,6 +94,7 @@ void PrintMessages(const admin::TraceResponse& response, Session& session) {
       style.with_message = event.queue_id() != message.queue_id();
       session.out() << EventLine(event, style) << '\n';
     }
+    PrintRedeliveries(message, style, session.out());
     if (message.events_left_out() > 0) {
       session.out() << format("... and {} more events: holdfast trace {}\n",
                               CountText(message.events_left_out()), message.queue_id());

@@ -111,6 +111,9 @@ struct ReplyExplanation {
   std::string_view advice;
   std::string_view source = {};  // Where the provider documents it.
   RefusedSetting setting = RefusedSetting::kNone;
+  // The subcommand that helps, and its flag. `advice` names none, because the console shows it too.
+  std::string_view verb = {};
+  std::string_view flag = {};
 };
 
 // A row of the built-in table. An empty condition matches everything, and `|` separates

@@ -22,16 +22,16 @@ constexpr std::string_view kTelekom = "https://postmaster.t-online.de/index.en.h
 
 constexpr std::string_view kRetried = "nothing: delivery is retried";
 constexpr std::string_view kRampUp = "delivery is retried; increase the volume slowly, over weeks";
-constexpr std::string_view kSignFrom = "sign with the From domain (`holdfast dkim add`)";
+constexpr std::string_view kSignFrom = "sign with the From domain (DKIM)";
 constexpr std::string_view kCheckDomain =
-    "run `holdfast domain check` for the sender's domain, and publish the records that it names";
+    "check the DNS records of the sender's domain, and publish those that are missing";
 constexpr std::string_view kSetPtr =
     "ask the provider of the IP address to set it to this relay's host name";
 constexpr std::string_view kFollowLink = "follow the link in the reply";
 
 constexpr Note kTlsPolicyNote = {
     "",
-    "delivery is retried; contact their postmaster. `tls_exceptions` in the policy allows delivery "
+    "delivery is retried; contact their postmaster. tls_exceptions in the policy allows delivery "
     "until a date that you choose",
 };
 constexpr Note kGoogleRate = {
@@ -41,9 +41,10 @@ constexpr Note kGoogleRate = {
     kGoogle,
 };
 constexpr Note kGoogleAuth = {
-    "Google cannot authenticate the sender's domain with SPF or DKIM",
-    "sign its mail (`holdfast dkim add`), and add our address to its SPF record",
-    kGoogleRules,
+    .meaning = "Google cannot authenticate the sender's domain with SPF or DKIM",
+    .advice = "sign its mail with DKIM, and add our address to its SPF record",
+    .source = kGoogleRules,
+    .verb = "dkim add",
 };
 constexpr Note kGoogleSpf = {
     "Google finds that SPF does not allow our address for the sender's domain",
@@ -51,14 +52,16 @@ constexpr Note kGoogleSpf = {
     kGoogleRules,
 };
 constexpr Note kGoogleDkim = {
-    "Google finds no valid DKIM signature",
-    "sign the domain's mail (`holdfast dkim add`), or run `holdfast dkim check`",
-    kGoogleRules,
+    .meaning = "Google finds no valid DKIM signature",
+    .advice = "sign the domain's mail, or check the DNS record of its key",
+    .source = kGoogleRules,
+    .verb = "dkim check",
 };
 constexpr Note kGoogleAlignment = {
-    "Google finds that neither SPF nor DKIM aligns with the From domain",
-    kSignFrom,
-    kGoogleRules,
+    .meaning = "Google finds that neither SPF nor DKIM aligns with the From domain",
+    .advice = kSignFrom,
+    .source = kGoogleRules,
+    .verb = "dkim add",
 };
 constexpr Note kGoogleDmarc = {
     "Google finds no DMARC record for the sender's domain",
@@ -81,14 +84,17 @@ constexpr Note kGoogleFull = {
     kGoogle,
 };
 constexpr Note kGoogleSpam = {
-    "Google classifies this message as spam",
-    "inspect the message (`holdfast queue cat`) and its sender",
-    kGoogle,
+    .meaning = "Google classifies this message as spam",
+    .advice = "inspect the message and its sender",
+    .source = kGoogle,
+    .verb = "queue cat",
 };
 constexpr Note kYahooBlock = {
-    "Yahoo blocks all mail from our address; retrying does not help",
-    "find who sends spam (`holdfast queue summary --by-sender`), then ask Yahoo for a review",
-    kYahoo,
+    .meaning = "Yahoo blocks all mail from our address; retrying does not help",
+    .advice = "find who sends spam, then ask Yahoo for a review",
+    .source = kYahoo,
+    .verb = "queue summary",
+    .flag = "by-sender",
 };
 constexpr Note kYahooRate = {
     "Yahoo defers our mail because of its volume or user complaints",
@@ -96,9 +102,10 @@ constexpr Note kYahooRate = {
     kYahoo,
 };
 constexpr Note kYahooAuth = {
-    "Yahoo finds that the message fails SPF, DKIM or its DMARC policy",
-    kSignFrom,
-    kYahoo,
+    .meaning = "Yahoo finds that the message fails SPF, DKIM or its DMARC policy",
+    .advice = kSignFrom,
+    .source = kYahoo,
+    .verb = "dkim add",
 };
 constexpr Note kOutlookBlock = {
     "our address, or its neighbours, are on Microsoft's block list",
@@ -111,9 +118,10 @@ constexpr Note kOutlookRate = {
     kOutlook,
 };
 constexpr Note kOutlookAuth = {
-    "Outlook.com requires SPF, DKIM and DMARC for the sender's domain",
-    kCheckDomain,
-    kOutlook,
+    .meaning = "Outlook.com requires SPF, DKIM and DMARC for the sender's domain",
+    .advice = kCheckDomain,
+    .source = kOutlook,
+    .verb = "domain check",
 };
 constexpr Note kM365Block = {
     "our address is on the block list of Microsoft 365",
@@ -144,9 +152,10 @@ constexpr Note kM365Connections = {
     "set connections_max: 3 for this host in the policy's next_hops",
 };
 constexpr Note kAppleFilter = {
-    "Apple's filter rejects the message for its content or sender",
-    "inspect it (`holdfast queue cat`); if it is legitimate, contact Apple's postmaster",
-    kApple,
+    .meaning = "Apple's filter rejects the message for its content or sender",
+    .advice = "inspect it; if it is legitimate, contact Apple's postmaster",
+    .source = kApple,
+    .verb = "queue cat",
 };
 constexpr Note kAppleBusy = {
     "this recipient receives more mail than Apple accepts",
@@ -194,12 +203,15 @@ constexpr Note kGreylisted = {
     kRetried,
 };
 constexpr Note kDomainAuth = {
-    "the sender's domain is not authenticated (SPF, DKIM, DMARC)",
-    kCheckDomain,
+    .meaning = "the sender's domain is not authenticated (SPF, DKIM, DMARC)",
+    .advice = kCheckDomain,
+    .verb = "domain check",
 };
 constexpr Note kDomainListed = {
-    "the sender's domain is on a block list, or has a bad reputation",
-    "find who sends spam from it (`holdfast queue summary --by-sender`)",
+    .meaning = "the sender's domain is on a block list, or has a bad reputation",
+    .advice = "find who sends spam from it",
+    .verb = "queue summary",
+    .flag = "by-sender",
 };
 constexpr Note kNoPtr = {
     "our address has no reverse name (PTR) that resolves back to it",
@@ -238,9 +250,11 @@ constexpr Note kAddressNote = {
     "ask the host's administrator to exempt it, or request its removal from the list",
 };
 constexpr Note kSpfNote = {
-    "SPF does not allow our address for the sender's domain",
-    "run `holdfast domain check` if that domain is yours; a primary must exempt this relay from "
-    "SPF",
+    .meaning = "SPF does not allow our address for the sender's domain",
+    .advice =
+        "check its DNS records if that domain is yours; a primary must exempt this relay from "
+        "SPF",
+    .verb = "domain check",
 };
 constexpr Note kOwnListNote = {
     "our address is on the block list of the recipient's organization",
@@ -249,7 +263,7 @@ constexpr Note kOwnListNote = {
 };
 constexpr Note kNoPasswords = {
     "the provider accepts no passwords",
-    "use `oauth` in the route's login instead of a password",
+    "use oauth in the route's login instead of a password",
 };
 
 // The row suggests its cause, but the reply does not state it.

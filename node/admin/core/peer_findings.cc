@@ -99,9 +99,12 @@ std::optional<WaitText> LoginWait(const RefusedLoginMap& logins, const RouteSett
   if (!route.login) return std::nullopt;
   const auto found = logins.find(FindingText(LoginName(route)));
   if (found == logins.end()) return std::nullopt;
-  const std::string what =
-      format("next hop {}: {}", HostPortName(route.host, route.port), found->second);
-  return WaitText{format("waits for {}", what), what, std::nullopt};
+  admin::Delay delay;
+  delay.set_kind(admin::Delay::BACKOFF);
+  delay.set_subject("next hop " + HostPortName(route.host, route.port));
+  delay.set_reason(found->second);
+  const std::string what = format("{}: {}", delay.subject(), delay.reason());
+  return WaitText{format("waits for {}", what), what, std::nullopt, delay};
 }
 
 }  // namespace holdfast::node

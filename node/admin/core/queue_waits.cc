@@ -160,13 +160,14 @@ absl::Status QueueHandlers::ListDestinations(const AdminCall& call,
 MessageWaits QueueHandlers::WaitsOf(const AdminCall& call, GroupId group,
                                     std::span<const queue::MessageView> messages) const {
   const std::optional<raft::GroupStatus> status = parts_.groups.Status(group);
-  if (!status || !status->leading) return LoginWaitsOf(parts_, messages);
+  const bool leads = status && status->leading;
+  const MessageWaits logins = leads ? MessageWaits() : LoginWaitsOf(parts_, messages);
   std::vector<queue::QueueId> ids;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const auto is_in_stream = [](const queue::MessageView& view) {
     return !view.row.envelope().stream().empty();
   };
-  const bool by_mailer = DependsOnMailer(*policy, parts_.clock.Now()) ||
+  const bool by_mailer = logins.by_mailer || DependsOnMailer(*policy, parts_.clock.Now()) ||
                          std::any_of(messages.begin(), messages.end(), is_in_stream);
   std::map<std::string, WaitingMail> mail;
   for (const queue::MessageView& view : messages) {
@@ -181,9 +182,14 @@ MessageWaits QueueHandlers::WaitsOf(const AdminCall& call, GroupId group,
   }
   if (ids.empty()) return {};
   return Ask(parts_.apply, std::min(kReasonsWaitMax, (call.deadline - parts_.clock.Now()) / 2),
-             [&parts = parts_, group, ids = std::move(ids), mail = std::move(mail), by_mailer] {
-               MessageWaits known;
+             [&parts = parts_, group, ids = std::move(ids), mail = std::move(mail), by_mailer,
+              leads, logins] {
+               MessageWaits known = logins;
                known.by_mailer = by_mailer;
+               if (!leads) {
+                 known.local_waits = WaitsFor(mail, parts.queues.shares(), parts.clock);
+                 return known;
+               }
                for (const queue::QueueId& id : ids) {
                  if (parts.queues.LetsWait(group, id)) known.messages.insert(id);
                }
@@ -191,7 +197,7 @@ MessageWaits QueueHandlers::WaitsOf(const AdminCall& call, GroupId group,
                known.waits = WaitsFor(mail, parts.queues.shares(), parts.clock);
                return known;
              })
-      .value_or(MessageWaits());
+      .value_or(logins);
 }
 
 absl::Status QueueHandlers::TellWaits(const AdminCall& call,

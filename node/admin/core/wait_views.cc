@@ -21,6 +21,18 @@ absl::Time NextOf(const WaitText* wait, absl::Time due) {
   return wait == nullptr ? due : std::max(due, wait->until.value_or(due));
 }
 
+void TellLocalDelay(const queue::MessageView& view, const MessageWaits& known, absl::Time now,
+                    admin::QueueEntry* entry) {
+  const auto found =
+      known.local_waits.find(WaitName(view, view.first_open_destination, known.by_mailer));
+  if (found == known.local_waits.end() || !view.next_attempt ||
+      !found->second.HoldsUp(*view.next_attempt, now))
+    return;
+  *entry->mutable_delay() = found->second.delay;
+  // Only a pause ends at the same time on all nodes.
+  if (entry->delay().kind() != admin::Delay::PAUSE) entry->mutable_delay()->clear_until();
+}
+
 template <typename Row>
 void SetWaitTarget(const WaitText& wait, Row* row) {
   row->set_waits_for(wait.waits_for);
@@ -38,14 +50,16 @@ std::string WaitName(const queue::MessageView& view, std::string_view destinatio
 
 void TellWait(const queue::MessageView& view, const MessageWaits& known, absl::Time now,
               admin::QueueEntry* entry) {
-  if (!known.messages.contains(view.queue_id)) return;
+  if (!known.messages.contains(view.queue_id)) return TellLocalDelay(view, known, now, entry);
   std::optional<absl::Time> next;
   for (const queue::UnitView& unit : view.units) {
     if (unit.ended || unit.row.held() || unit.row.has_intent()) continue;
     const absl::Time due = absl::FromUnixMicros(unit.row.due_us());
     const WaitText* const wait = WaitOf(view, unit.row.destination(), due, known, now);
     next = std::min(next.value_or(absl::InfiniteFuture()), NextOf(wait, due));
-    if (wait != nullptr && entry->state_reason().empty()) entry->set_state_reason(wait->text);
+    if (wait == nullptr || !entry->state_reason().empty()) continue;
+    entry->set_state_reason(wait->text);
+    *entry->mutable_delay() = wait->delay;
   }
   if (next) SetTimestamp(*next, entry->mutable_next_attempt());
 }

@@ -22,7 +22,9 @@ struct MessageWaits {
   // Messages without a running attempt, in groups that this node leads. Delays of others are
   // unknown here.
   std::set<queue::QueueId> messages;
-  Waits waits;             // By WaitName().
+  Waits waits;  // By WaitName().
+  // For a group that another node leads: what delays such mail here, and so probably there.
+  Waits local_waits;
   bool by_mailer = false;  // The route may depend on the sender or user.
 };
 

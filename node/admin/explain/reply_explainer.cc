@@ -110,6 +110,12 @@ std::string BounceAction(const smtp::RecipientOutcome& one, bool configured) {
 
 }  // namespace
 
+std::string AdviceText(const smtp::ReplyExplanation& known) {
+  if (known.verb.empty()) return std::string(known.advice);
+  return format("{}; see `holdfast {}{}{}`", known.advice, known.verb,
+                known.flag.empty() ? "" : " --", known.flag);
+}
+
 absl::Status DescribeReply(const admin::ExplainReplyRequest& request, smtp::ReplyRules rules,
                            admin::ExplainReplyResponse* response) {
   HOLDFAST_ASSIGN_OR_RETURN(const smtp::Phase phase,
@@ -130,7 +136,12 @@ absl::Status DescribeReply(const admin::ExplainReplyRequest& request, smtp::Repl
   response->set_rule(MatchedRuleText(meaning, rules));
   if (const smtp::ReplyExplanation* const known = meaning.explanation) {
     response->set_advice(
-        format("{}{}{}", known->meaning, known->meaning.empty() ? "" : "; ", known->advice));
+        format("{}{}{}", known->meaning, known->meaning.empty() ? "" : "; ", AdviceText(*known)));
+    response->set_meaning(std::string(known->meaning));
+    response->set_suggestion(std::string(known->advice));
+    if (!known->verb.empty()) response->mutable_remedy()->set_verb(std::string(known->verb));
+    if (!known->flag.empty())
+      response->mutable_remedy()->add_options()->set_name(std::string(known->flag));
   }
   const OutcomeRule rule = FirstRuleFor(one, request.configured());
   response->set_outcome_rule(std::string(RuleName(rule)));

@@ -13,4 +13,7 @@ namespace holdfast::node {
 absl::Status DescribeReply(const admin::ExplainReplyRequest& request, smtp::ReplyRules rules,
                            admin::ExplainReplyResponse* response);
 
+// The advice for the command line, with the command that helps.
+std::string AdviceText(const smtp::ReplyExplanation& known);
+
 }  // namespace holdfast::node

@@ -19,14 +19,8 @@ WaitText Make(const std::string& what, std::optional<absl::Time> until, std::str
   return {format("waits for {}{}{}", what, time, because), what + because, until};
 }
 
-}  // namespace
-
-WaitText TextOf(const queue::LimitKey& key, const queue::PermitWait& wait, absl::Time now,
-                absl::Duration since_boot) {
+WaitText WordsOf(const std::string& name, const queue::PermitWait& wait, absl::Time until) {
   using Why = queue::PermitWait::Why;
-  const std::string_view kind = key.is_next_hop() ? "next hop " : key.is_stream() ? "stream " : "";
-  const std::string name = format("{}{}", kind, key.name());
-  const absl::Time until = NextWholeSecond(now + (wait.until - since_boot));
   switch (wait.why) {
     case Why::kNothing:
       break;
@@ -44,6 +38,30 @@ WaitText TextOf(const queue::LimitKey& key, const queue::PermitWait& wait, absl:
                   std::nullopt, wait.answer);
   }
   return {};
+}
+
+admin::Delay::Kind DelayKindOf(const queue::LimitKey& key, queue::PermitWait::Why why) {
+  using Why = queue::PermitWait::Why;
+  if (why == Why::kPaused) return admin::Delay::PAUSE;
+  if (why == Why::kRate) return admin::Delay::RATE_LIMIT;
+  if (why == Why::kConnections) return admin::Delay::CONNECTION_LIMIT;
+  return key.is_stream() ? admin::Delay::SOURCE_ADDRESSES : admin::Delay::BACKOFF;
+}
+
+}  // namespace
+
+WaitText TextOf(const queue::LimitKey& key, const queue::PermitWait& wait, absl::Time now,
+                absl::Duration since_boot) {
+  if (wait.why == queue::PermitWait::Why::kNothing) return {};
+  const std::string_view kind = key.is_next_hop() ? "next hop " : key.is_stream() ? "stream " : "";
+  const std::string name = format("{}{}", kind, key.name());
+  WaitText text = WordsOf(name, wait, NextWholeSecond(now + (wait.until - since_boot)));
+  text.delay.set_kind(DelayKindOf(key, wait.why));
+  text.delay.set_subject(name);
+  text.delay.set_reason(wait.answer);
+  text.delay.set_of_stream(key.is_stream());
+  if (text.until) text.delay.mutable_until()->set_seconds(absl::ToUnixSeconds(*text.until));
+  return text;
 }
 
 }  // namespace holdfast::node

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "proto/admin.pb.h"
 #include "queue/schedule/attempt_permits.h"
 #include "queue/schedule/limit_key.h"
 
@@ -22,6 +23,7 @@ struct WaitText {
   std::string waits_for;
   // When attempts resume, if that is known. Rounded up to a whole second.
   std::optional<absl::Time> until;
+  admin::Delay delay = {};  // The same for programs.
 
   // Whether this delays mail beyond `due`.
   bool HoldsUp(absl::Time due, absl::Time now) const {

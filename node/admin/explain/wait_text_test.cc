@@ -25,6 +25,10 @@ TEST(WaitTextTest, SaysWhatForAndUntilWhen) {
   EXPECT_EQ(rests.text,
             "waits for next hop smtp.test:587 until 2027-01-15T08:01:00Z: 451 4.4.1 refused");
   EXPECT_EQ(rests.waits_for, "next hop smtp.test:587: 451 4.4.1 refused");
+  EXPECT_EQ(rate.delay.kind(), admin::Delay::RATE_LIMIT);
+  EXPECT_EQ(rests.delay.kind(), admin::Delay::BACKOFF);
+  EXPECT_EQ(rests.delay.subject(), "next hop smtp.test:587");
+  EXPECT_EQ(rests.delay.until().seconds(), 1'800'000'060);
   const WaitText full = Text(kHop, {Why::kConnections, kBoot, ""});
   EXPECT_EQ(full.text, "waits for the connection limit of next hop smtp.test:587");
   EXPECT_FALSE(full.until);

@@ -15,6 +15,7 @@
 #include "node/admin/core/queue_position.h"
 #include "node/admin/explain/route_question.h"
 #include "node/admin/explain/rule_explainer.h"
+#include "node/common/error_detail.h"
 #include "node/outbound/delivery/mail_trust.h"
 #include "node/outbound/reputation/outcome_rules.h"
 #include "node/replication/env/node_health.h"
@@ -41,6 +42,16 @@ std::string DomainOf(const std::string& sender) {
   return domain.empty() || !key.ok() ? "" : *key;
 }
 
+std::optional<admin::Delay> MailingDelay(const queue::MessageView& view, absl::Time now) {
+  if (view.mailing_pauses.empty() || view.mailing_pauses.back().until <= now) return std::nullopt;
+  const std::string& mailing = view.row.envelope().mailing();
+  admin::Delay delay;
+  delay.set_kind(admin::Delay::MAILING_PAUSE);
+  delay.set_subject("mailing " + mailing);
+  *delay.mutable_remedy() = RemedyMessage({"mailing resume", {mailing}});
+  return delay;
+}
+
 // A delay of the message itself, regardless of its destination; empty if there is none.
 std::string OwnWait(const admin::QueueEntry& entry, const queue::MessageView& view, absl::Time now,
                     std::string* advice) {
@@ -54,7 +65,7 @@ std::string OwnWait(const admin::QueueEntry& entry, const queue::MessageView& vi
     default:
       break;
   }
-  if (view.mailing_pauses.empty() || view.mailing_pauses.back().until <= now) return "";
+  if (!MailingDelay(view, now)) return "";
   const std::string& mailing = view.row.envelope().mailing();
   *advice = format("run `holdfast mailing resume {}` to deliver it", mailing);
   return format("the mailing {} is paused", mailing);
@@ -216,6 +227,7 @@ absl::Status ExplainService::WhyHere(const AdminCall& call, const admin::WhyRequ
     question.vouched = MailTrustOf(envelope);
     WaitText wait;
     HOLDFAST_RETURN_IF_ERROR(parts_.explainer.Explain(question, call.deadline, &one, &wait));
+    if (auto paused = MailingDelay(found.view, parts_.clock.Now())) *one.mutable_delay() = *paused;
     if (!read.ok()) AddLine("content", std::string(Message(read)), "", &one);
     parts_.explainer.AddLastAnswer(recipient.last_status(), recipient.remote(), &one);
     AddOutcomeRule(recipient, &one);

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mutex.h"
 #include "base/text.h"
+#include "node/admin/core/access_rules.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
@@ -18,6 +19,7 @@
 #include "node/backup_mx/kept/copy_listing.h"
 #include "node/backup_mx/kept/redelivery.h"
 #include "node/backup_mx/outage/outage_status.h"
+#include "node/common/error_detail.h"
 #include "node/outbound/suppression/suppression_table.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/groups/propose_and_wait.h"
@@ -55,6 +57,38 @@ absl::StatusOr<KeptReach> ReachOf(const Groups& groups, const std::vector<GroupI
 uint64_t CountTold(const SelectedMail& mail) {
   const auto is_told = [](const auto& copy) { return queue::IsSenderTold(copy.letter()); };
   return static_cast<uint64_t>(std::ranges::count_if(mail.copies, is_told));
+}
+
+uint64_t CountRedelivered(const SelectedMail& mail) {
+  return static_cast<uint64_t>(std::ranges::count_if(mail.copies, [](const auto& copy) {
+    return copy.failed() ? !copy.letter().redirected_to().empty()
+                         : !copy.job().empty() || !copy.redelivered_as().empty();
+  }));
+}
+
+// Refuses what goes beyond the rights of the help desk, as far as the job alone shows it.
+absl::Status CheckJobRights(const AdminCall& call, const admin::RedeliveryJob& job) {
+  const auto needs_operator = [&call](std::string_view effect) {
+    return CheckRole(call.role, admin::OPERATOR, effect, call.actor);
+  };
+  const admin::KeptSelection& asked = job.selection();
+  if (job.actor() != call.Audited())
+    return needs_operator("continuing another person's redelivery");
+  if (!job.to().empty() || asked.waiting()) return needs_operator("redelivery to another mailbox");
+  if (asked.removed() || asked.quarantined() || !asked.include().empty())
+    return needs_operator("redelivery of removed, quarantined or skipped mail");
+  if (asked.queue_ids_size() != 1 || (asked.delivered() && asked.failed()))
+    return needs_operator("redelivery in bulk");
+  return absl::OkStatus();
+}
+
+absl::Status CheckCopyRights(const AdminCall& call, const SelectedMail& mail) {
+  const auto is_stopped = [](const auto& copy) {
+    return copy.letter().cause().name() == "operator" || copy.letter().has_held_reason();
+  };
+  if (std::ranges::none_of(mail.copies, is_stopped)) return absl::OkStatus();
+  return CheckRole(call.role, admin::OPERATOR, "redelivery of mail that an operator stopped",
+                   call.actor);
 }
 
 class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSource {
@@ -263,10 +297,9 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
       one.domains = {name};
       HOLDFAST_ASSIGN_OR_RETURN(const KeptReach reach, ReachOf(groups_, ids_, one));
       if (reach.copies > 0) continue;
-      return MakeStatus(absl::StatusCode::kNotFound,
-                        "{} is not a hosted domain and has no kept copies; see `holdfast hosted "
-                        "list`",
-                        name);
+      return WithRemedy(MakeStatus(absl::StatusCode::kNotFound,
+                                   "{} is not a hosted domain and has no kept copies", name),
+                        {"hosted list"});
     }
     const std::optional<smtp::Path> to =
         plan.to ? smtp::ParseMailbox(plan.to->address(), smtp::PathRules()).path : std::nullopt;
@@ -274,25 +307,34 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
     HOLDFAST_ASSIGN_OR_RETURN(const bool refused,
                               IsRefusedByList(*to, policy, parts_.relay.tables().reader()));
     if (!refused) return absl::OkStatus();
-    return MakeStatus(absl::StatusCode::kInvalidArgument,
-                      "--to {} is not in the recipient list of its domain; name a mailbox and not "
-                      "an alias, or run `holdfast recipients add` first",
-                      to->mailbox());
+    return WithCliHint(
+        InvalidInput(
+            "to", "{} is not in the recipient list of its domain; name a mailbox and not an alias",
+            to->mailbox()),
+        ", or run `holdfast recipients add` first");
   }
 
-  // Refuses a mistyped job or queue id, which would otherwise look like a success.
-  absl::Status CheckIds(const AdminCall& call, const MailSelection& selection) const {
+  // Refuses a mistyped job or queue id, which would otherwise look like a success, and named
+  // mail that the caller may not redeliver. Counts the named copies that were redelivered before.
+  absl::Status CheckIds(const AdminCall& call, const MailSelection& selection,
+                        uint64_t* repeats) const {
     if (const auto job = queue::QueueId::Parse(selection.failed_in_job)) {
       HOLDFAST_RETURN_IF_ERROR(ReadJob(*job).status());
     }
     std::set<queue::QueueId> missing(selection.queue_ids.begin(), selection.queue_ids.end());
     if (missing.empty()) return absl::OkStatus();
-    const auto find = [&missing](GroupId, const MailPage& page) {
-      for (const SelectedMail& mail : page.mail) missing.erase(mail.source.queue_id);
+    const auto find = [&](GroupId, const MailPage& page) -> absl::Status {
+      for (const SelectedMail& mail : page.mail) {
+        HOLDFAST_RETURN_IF_ERROR(CheckCopyRights(call, mail));
+        missing.erase(mail.source.queue_id);
+        *repeats += CountRedelivered(mail);
+      }
       return absl::OkStatus();
     };
-    HOLDFAST_ASSIGN_OR_RETURN(const std::string rest,
-                              ForEachPage(selection, "", WorkUntil(call), find));
+    // One message's dead letters are few. A short deadline must not leave any of them unchecked.
+    const bool is_brief = missing.size() == 1 && selection.is_indexed_by_id();
+    const absl::Time until = is_brief ? absl::InfiniteFuture() : WorkUntil(call);
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string rest, ForEachPage(selection, "", until, find));
     if (missing.empty() || !rest.empty()) return absl::OkStatus();
     if (!selection.is_indexed_by_id()) {
       return MakeStatus(absl::StatusCode::kNotFound,
@@ -300,10 +342,10 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
                         "with keep_delivered",
                         missing.begin()->text());
     }
-    return MakeStatus(
-        absl::StatusCode::kNotFound,
-        "no dead letter {0} matches; see `holdfast kept list --failed --removed --quarantined {0}`",
-        missing.begin()->text());
+    return WithCliHint(MakeStatus(absl::StatusCode::kNotFound, "no dead letter {} matches",
+                                  missing.begin()->text()),
+                       format("; see `holdfast kept list --failed --removed --quarantined {}`",
+                              missing.begin()->text()));
   }
 
   absl::Status Begin(const AdminCall& call, const admin::RedeliverBeginRequest& request,
@@ -312,18 +354,22 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
     HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
     const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
     admin::RedeliveryJob job = JobOf(call, request);
+    HOLDFAST_RETURN_IF_ERROR(CheckJobRights(call, job));
     HOLDFAST_ASSIGN_OR_RETURN(const RedeliveryPlan plan, Plan(job, *policy));
     HOLDFAST_RETURN_IF_ERROR(CheckNames(plan, *policy));
-    HOLDFAST_RETURN_IF_ERROR(CheckIds(call, plan.selection));
+    uint64_t repeats = 0;
+    HOLDFAST_RETURN_IF_ERROR(CheckIds(call, plan.selection, &repeats));
     HOLDFAST_ASSIGN_OR_RETURN(const KeptReach reach, ReachOf(groups_, ids_, plan.selection));
     response->set_incomplete(WhyIncomplete(plan.selection, reach, *policy));
     if (!response->incomplete().empty() && !request.partial()) {
-      return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                        "the kept copies do not reach back to --since: {}. Add --partial to "
-                        "redeliver the copies that exist",
-                        response->incomplete());
+      return WithOverride(
+          WithCliText(absl::FailedPreconditionError("the kept copies do not reach back that far: " +
+                                                    response->incomplete()),
+                      "the kept copies do not reach back to --since: " + response->incomplete()),
+          "partial", ". Add --partial to redeliver the copies that exist");
     }
     if (request.dry_run()) return Count(call, plan, request.page_token(), response);
+    response->set_redelivered_before(repeats);
     job.set_job(parts_.relay.submit().NextQueueId());
     const std::string detail = format("job {}: {}{}{}", job.job(), SelectionText(job.selection()),
                                       job.to().empty() ? "" : " --to ", job.to());
@@ -349,6 +395,7 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
       SkipCopies(KeptRows(groups_, group).reader, plan, &page, response->mutable_skipped());
       for (const SelectedMail& mail : page.mail) {
         response->set_told(response->told() + CountTold(mail));
+        response->set_redelivered_before(response->redelivered_before() + CountRedelivered(mail));
         const command::Envelope& envelope = mail.content.envelope();
         response->set_messages(response->messages() + 1);
         response->set_recipients(response->recipients() +
@@ -369,9 +416,9 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
     for (const GroupId group : ids_) {
       const auto row = queue::ReadRedeliveryJob(KeptRows(groups_, group).reader, id);
       if (absl::IsNotFound(row.status())) {
-        return MakeStatus(absl::StatusCode::kNotFound,
-                          "there is no job {}; `holdfast kept jobs` lists the last {}", id.text(),
-                          queue::kRedeliveryJobsMax);
+        return WithCliHint(
+            MakeStatus(absl::StatusCode::kNotFound, "there is no job {}", id.text()),
+            format("; `holdfast kept jobs` lists the last {}", queue::kRedeliveryJobsMax));
       }
       HOLDFAST_RETURN_IF_ERROR(row.status());
       if (group == ids_.front() && !job.ParseFromString(row->description())) {
@@ -416,10 +463,12 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
   absl::Status Step(const AdminCall& call, const admin::RedeliverStepRequest& request,
                     admin::RedeliveryJob* job) {
     const std::optional<queue::QueueId> id = queue::QueueId::ParseTyped(request.job());
-    if (!id) return absl::InvalidArgumentError("invalid job; `holdfast kept jobs` lists the jobs");
+    if (!id)
+      return WithRemedy(InvalidInput("job", "invalid job"), {"kept jobs"}, "; {} lists the jobs");
     HOLDFAST_RETURN_IF_ERROR(AwaitRows());
     HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
     HOLDFAST_ASSIGN_OR_RETURN(*job, ReadJob(*id));
+    HOLDFAST_RETURN_IF_ERROR(CheckJobRights(call, *job));
     if (job->done()) return absl::OkStatus();
     const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
     HOLDFAST_ASSIGN_OR_RETURN(const RedeliveryPlan plan, Plan(*job, *policy));
@@ -430,7 +479,11 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
                                 NextRedelivery(KeptRows(groups_, group).reader, plan, *policy,
                                                parts_.clock.Now(), next_queue_id));
       if (!command) continue;
-      HOLDFAST_RETURN_IF_ERROR(StartSlowly(call, *id, command->kept_copies().redeliver(), *policy));
+      // A single message is no reason to slow all mail for its primary.
+      if (plan.selection.queue_ids.size() != 1) {
+        HOLDFAST_RETURN_IF_ERROR(
+            StartSlowly(call, *id, command->kept_copies().redeliver(), *policy));
+      }
       HOLDFAST_RETURN_IF_ERROR(
           Propose(call, group, *std::move(command), absl::StatusCode::kAlreadyExists));
       if (parts_.clock.Now() >= until) break;
@@ -461,7 +514,8 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
                      admin::KeptPurgeResponse* response) const {
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/!request.dry_run()));
     if (request.selection().waiting()) {
-      return absl::InvalidArgumentError("waiting mail is removed with `holdfast queue remove`");
+      return WithCliText(absl::InvalidArgumentError("waiting mail is removed in the queue"),
+                         "waiting mail is removed with `holdfast queue remove`");
     }
     HOLDFAST_ASSIGN_OR_RETURN(const MailSelection selection, ResolveCopies(request.selection()));
     AuditNote note{call.Audited(), call.action, request.reason(),
@@ -514,8 +568,8 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
       HOLDFAST_ASSIGN_OR_RETURN(const std::string rest,
                                 ForEachPage(selection, "", call.deadline, send));
       if (rest.empty()) continue;
-      return absl::DeadlineExceededError(
-          "the export took too long; divide it with --since and --until");
+      return WithCliHint(absl::DeadlineExceededError("the export took too long"),
+                         "; divide it with --since and --until");
     }
     return absl::OkStatus();
   }
@@ -527,9 +581,9 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
       for (const SelectedMail& mail : page.mail) {
         if (!found) found.emplace(group, mail);
         if (found->second.content.queue_id() == mail.content.queue_id()) continue;
-        return absl::InvalidArgumentError(
-            "several messages match; give a queue id from `holdfast kept list`, or use `holdfast "
-            "queue export`");
+        return WithCliHint(absl::InvalidArgumentError("several messages match"),
+                           "; give a queue id from `holdfast kept list`, or use `holdfast "
+                           "queue export`");
       }
       return absl::OkStatus();
     };
@@ -537,7 +591,7 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
                               ForEachPage(selection, "", call.deadline, find));
     if (!rest.empty())
       return absl::DeadlineExceededError("the search took too long; give a queue id");
-    if (!found) return absl::NotFoundError("no kept copy matches; see `holdfast kept list`");
+    if (!found) return WithRemedy(absl::NotFoundError("no kept copy matches"), {"kept list"});
     const std::string detail = format("{} (kept copy)", found->second.source.queue_id.text());
     HOLDFAST_RETURN_IF_ERROR(
         Audit(call, {call.Audited(), "queue cat", reason, detail, parts_.clock.Now()}));

@@ -10,6 +10,7 @@
 #include "base/awaited.h"
 #include "base/text.h"
 #include "node/admin/explain/reply_explainer.h"
+#include "node/common/error_detail.h"
 #include "node/config/config_values.h"
 #include "node/config/stream_settings.h"
 #include "node/outbound/delivery/signed_content.h"
@@ -27,7 +28,7 @@ namespace {
 constexpr absl::Duration kLimitsWaitMax = absl::Seconds(2);
 
 struct LimitUsage {
-  std::string name;
+  queue::LimitKey key;
   uint32_t connections = 0;
   queue::DestinationLimits limits;
 };
@@ -53,26 +54,54 @@ Limits LookUp(ShareExchange& shares, const PolicySnapshot& policy, const std::st
   found.waits_at = std::string(waiting.key.name());
   found.waits_for_stream = waiting.key.is_stream();
   if (const Pause* const pause =
-          PauseOf(policy, shares.next_hops(), destination, mailer, clock.Now()))
+          PauseOf(policy, shares.next_hops(), destination, mailer, clock.Now())) {
     found.resume = pause->mail.Resume();
+    *found.wait.delay.mutable_remedy() = RemedyMessage(found.resume);
+    found.wait.delay.set_automatic(pause->actor == kPausedByNode);
+  }
   const queue::LimitKey own = queue::LimitKey::Destination(destination);
-  found.places.push_back(
-      {destination, shares.permits().in_use(own), LimitsOf(policy, destination)});
+  found.places.push_back({own, shares.permits().in_use(own), LimitsOf(policy, destination)});
   if (const auto next_hop = shares.next_hops().For(policy, route, destination)) {
-    found.places.push_back({format("next hop {}", next_hop->key.name()),
-                            shares.permits().in_use(next_hop->key), next_hop->limits});
+    found.places.push_back(
+        {next_hop->key, shares.permits().in_use(next_hop->key), next_hop->limits});
   }
   return found;
 }
 
 std::string UseText(const LimitUsage& use) {
-  std::string text = format("{}: {} of {} connections in use on this node", use.name,
+  std::string text = format("{}{}: {} of {} connections in use on this node",
+                            use.key.is_next_hop() ? "next hop " : "", use.key.name(),
                             use.connections, use.limits.concurrency_max);
   if (use.limits.rate_messages != 0) {
     text += format(", {} messages in {}", use.limits.rate_messages,
                    absl::FormatDuration(use.limits.rate_period));
   }
   return text;
+}
+
+void FillLimit(const LimitUsage& use, admin::DestinationUse* out) {
+  out->set_destination(std::string(use.key.name()));
+  out->set_kind(use.key.is_next_hop() ? admin::NEXT_HOP : admin::DESTINATION);
+  out->set_running(use.connections);
+  out->set_limit(use.limits.concurrency_max);
+  out->set_rate_limit(use.limits.rate_messages);
+  out->set_rate_period_seconds(absl::ToDoubleSeconds(use.limits.rate_period));
+}
+
+void AddFallbackLine(const PolicySnapshot& policy, const ExplainQuestion& question,
+                     admin::ExplainResponse* response) {
+  const RouteSettings& first = policy.FirstRouteFor(question.destination, question.sender);
+  if (first.fallback)
+    response->set_fallback(HostPortName(first.fallback->host, first.fallback->port));
+  if (const Pause* const record = policy.FallbackRecord(first, question.destination)) {
+    *response->mutable_end_fallback() = RemedyMessage(record->mail.Resume());
+    response->set_fallback_reason(format("{} has failed: {}", record->mail.Text(), record->reason));
+    AddLine("fallback", response->fallback_reason(),
+            format("mail returns by itself, or with `{}`", record->mail.Resume().Command()),
+            response);
+  } else if (first.fallback) {
+    AddLine("fallback", response->fallback() + ", not in use", "", response);
+  }
 }
 
 std::string AdviceFor(const Limits& found) {
@@ -148,7 +177,7 @@ void RouteExplainer::AddLastAnswer(const std::string& answer, const std::string&
   const std::string see = known->source.empty() ? "" : format(" ({})", known->source);
   AddLine("last answer",
           known->meaning.empty() ? answer : format("{}. Reply: {}", known->meaning, answer),
-          format("{}{}", known->advice, see), response);
+          format("{}{}", AdviceText(*known), see), response);
 }
 
 absl::StatusOr<RouteProbeReport> RouteExplainer::Probe(RouteProbeTask task,
@@ -156,7 +185,8 @@ absl::StatusOr<RouteProbeReport> RouteExplainer::Probe(RouteProbeTask task,
   const Awaited<RouteProbeReport> probed;
   parts_.queues.Probe(std::move(task), probed.Callback());
   if (auto report = probed.Wait(deadline - parts_.clock.Now())) return *std::move(report);
-  return absl::DeadlineExceededError("the route test timed out; increase --timeout");
+  return WithCliHint(absl::DeadlineExceededError("the route test timed out"),
+                     "; increase --timeout");
 }
 
 void RouteExplainer::AddSignatureLine(const ExplainQuestion& question,
@@ -213,7 +243,10 @@ absl::Status RouteExplainer::AddLimitLines(const PolicySnapshot& policy,
       });
   if (!found) return absl::UnavailableError("the node is busy");
   std::vector<std::string> uses;
-  for (const LimitUsage& use : found->places) uses.push_back(UseText(use));
+  for (const LimitUsage& use : found->places) {
+    uses.push_back(UseText(use));
+    FillLimit(use, response->add_limits());
+  }
   AddLine("stream", StreamText(policy, question.subqueue), "", response);
   AddLine("limits", format("{}", fmt::join(uses, "; ")), "", response);
   if (const std::string* const why = policy.Suppressed(question.recipient)) {
@@ -238,15 +271,10 @@ absl::Status RouteExplainer::Explain(const ExplainQuestion& question, absl::Time
   response->set_node_id(parts_.self.value());
   response->set_destination(question.destination);
   AddLine("route", RouteText(report, *policy, route, question.destination), "", response);
-  const RouteSettings& first = policy->FirstRouteFor(question.destination, question.sender);
-  if (const Pause* const record = policy->FallbackRecord(first, question.destination)) {
-    AddLine("fallback", format("{} has failed: {}", record->mail.Text(), record->reason),
-            format("mail returns by itself, or with `{}`", record->mail.Resume().Command()),
-            response);
-  } else if (first.fallback) {
-    AddLine("fallback", HostPortName(first.fallback->host, first.fallback->port) + ", not in use",
-            "", response);
-  }
+  if (!route.host.empty()) response->set_next_hop(HostPortName(route.host, route.port));
+  response->set_hosted(policy->Hosted(question.destination) != nullptr);
+  response->mutable_hosts()->Add(report.hosts.begin(), report.hosts.end());
+  AddFallbackLine(*policy, question, response);
   if (!report.hosts.empty()) {
     AddLine("hosts", format("{}", fmt::join(report.hosts, "; ")), "", response);
   } else if (!report.steps.empty()) {
@@ -278,7 +306,11 @@ absl::Status RouteExplainer::Explain(const ExplainQuestion& question, absl::Time
     AddLine("waits", wait->text,
             "contact their postmaster; `tls_exceptions` in the policy allows delivery meanwhile",
             response);
+    wait->delay.set_kind(admin::Delay::TLS_POLICY);
+    wait->delay.set_subject(question.destination);
+    wait->delay.set_reason(report.steps.back().what);
   }
+  if (!wait->text.empty()) *response->mutable_delay() = wait->delay;
   return absl::OkStatus();
 }
 

@@ -10,11 +10,13 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/common/error_detail.h"
 #include "node/config/primary.h"
 #include "node/config/sender_key.h"
 #include "node/config/written_names.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/security/auth/users.h"
+#include "queue/dsn/explain.h"
 #include "queue/queue_view.h"
 #include "queue/state/rows.h"
 #include "smtp/protocol/reply_meaning.h"
@@ -44,6 +46,17 @@ std::string MicrosText(int64_t us) {
   return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixMicros(us), absl::UTCTimeZone());
 }
 
+// A refusal that was deferred is stored as "554 4.7.1 5.7.1 ...", with our status before its own.
+std::string ReplyAsReceived(std::string reason) {
+  constexpr size_t kCodeBytes = 4;
+  const size_t end = reason.find(' ', kCodeBytes);
+  if (end != std::string::npos && queue::BeginsWithStatus(reason.substr(kCodeBytes)) &&
+      queue::BeginsWithStatus(reason.substr(end + 1))) {
+    reason.erase(kCodeBytes, end + 1 - kCodeBytes);
+  }
+  return reason;
+}
+
 absl::Status InvalidName(std::string_view what, std::string_view text) {
   return MakeStatus(absl::StatusCode::kInvalidArgument, "invalid {} `{}`", what,
                     text.substr(0, 255));
@@ -70,8 +83,8 @@ absl::StatusOr<std::vector<std::string>> DomainsOf(const admin::KeptSelection& a
       if (domain->primary == primary) domains.push_back(domain->name);
     }
     if (domains.size() == named) {
-      return MakeStatus(absl::StatusCode::kInvalidArgument,
-                        "no hosted domain has the primary {}; see `holdfast hosted list`", primary);
+      return WithRemedy(InvalidInput("primary", "no hosted domain has the primary {}", primary),
+                        {"hosted list"});
     }
   }
   std::sort(domains.begin(), domains.end());
@@ -81,7 +94,7 @@ absl::StatusOr<std::vector<std::string>> DomainsOf(const admin::KeptSelection& a
 
 absl::Status NarrowToRecipient(const std::string& written, MailSelection* selection) {
   const std::optional<std::string> key = WrittenSender(written);
-  if (!key || key->starts_with('@')) return InvalidName("recipient", written);
+  if (!key || key->starts_with('@')) return AtField("recipient", InvalidName("recipient", written));
   const std::string domain = key->substr(key->rfind('@') + 1);
   const std::vector<std::string>& domains = selection->domains;
   if (!domains.empty() && !std::binary_search(domains.begin(), domains.end(), domain)) {
@@ -135,10 +148,11 @@ absl::Status ResolveLetterFields(const admin::KeptSelection& asked, MailSelectio
   selection->kind = has_failed ? SelectedKind::kFailed : SelectedKind::kNone;
   if (asked.delivered()) {
     if (asked.queue_ids().empty())
-      return absl::InvalidArgumentError("--delivered needs a queue id");
+      return WithCliText(InvalidInput("queue_ids", "delivered mail needs a queue id"),
+                         "--delivered needs a queue id");
     if (!has_failed)
-      return absl::InvalidArgumentError(
-          "--delivered with --removed or --quarantined also needs --failed");
+      return WithCliText(InvalidInput("delivered", "this selection also needs failed mail"),
+                         "--delivered with --removed or --quarantined also needs --failed");
     selection->kind = asked.failed() ? SelectedKind::kKept : SelectedKind::kDelivered;
   }
   if (asked.queue_ids_size() > kSelectedIdsMax) {
@@ -402,7 +416,7 @@ absl::StatusOr<admin::KeptCopy> DescribeCopy(const queue::TablesReader& rows,
   out.set_outcome(absl::AsciiStrToLower(queue::rows::DeadLetter::End_Name(letter.end())));
   out.set_dsn(absl::AsciiStrToLower(queue::rows::DeadLetter::Dsn_Name(letter.dsn())));
   out.set_cause(letter.cause().name());
-  out.set_reason(letter.reason());
+  out.set_reason(ReplyAsReceived(letter.reason()));
   out.set_ended_by(letter.ended_by());
   out.set_in_doubt(letter.in_doubt());
   out.set_redirected_to(letter.redirected_to());
@@ -419,13 +433,15 @@ absl::StatusOr<MailSelection> ResolveSelection(const admin::KeptSelection& asked
   }
   const bool selects_letters = SelectsDeadLetters(asked);
   if (selection.domains.empty() != asked.all() && (asked.all() || !selects_letters)) {
-    return absl::InvalidArgumentError(asked.all()
-                                          ? "--all excludes --domain, --primary and --recipient"
-                                          : "select mail with --domain, --primary, --recipient, "
-                                            "--unreported, --removed or queue ids");
+    return WithCliText(
+        InvalidInput("domains", "select either all mail, or a domain, primary or recipient"),
+        asked.all() ? "--all excludes --domain, --primary and --recipient"
+                    : "select mail with --domain, --primary, --recipient, "
+                      "--unreported, --removed or queue ids");
   }
   if ((asked.failed() || selects_letters) && asked.waiting()) {
-    return absl::InvalidArgumentError(
+    return WithCliText(
+        InvalidInput("waiting", "select either waiting mail or dead letters"),
         "--waiting excludes the options that select undelivered copies, such as --failed");
   }
   if (asked.failed()) selection.kind = SelectedKind::kFailed;
@@ -438,7 +454,9 @@ absl::StatusOr<MailSelection> ResolveSelection(const admin::KeptSelection& asked
   if (asked.has_since()) selection.since_us = MicrosOf(asked.since());
   if (asked.has_until()) selection.until_us = MicrosOf(asked.until());
   if (selection.since_us >= selection.until_us) {
-    return absl::InvalidArgumentError("--since must be in the past, and before --until");
+    return WithCliText(
+        InvalidInput("since", "the period must begin in the past, and before its end"),
+        "--since must be in the past, and before --until");
   }
   return selection;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/common/error_detail.h"
 #include "node/security/auth/users.h"
 #include "queue/state/rows.h"
 #include "smtp/protocol/address.h"
@@ -18,10 +19,10 @@ absl::StatusOr<command::Recipient> MailboxOf(const std::string& address) {
   // ASCII only, because the messages may lack SMTPUTF8.
   const absl::StatusOr<smtp::WrittenAddress> read = smtp::ReadAddress(address);
   if (!read.ok() || read->path.needs_smtputf8()) {
-    return MakeStatus(
-        absl::StatusCode::kInvalidArgument,
-        "invalid --deliver-to `{}`: expected one ASCII address, such as anna@example.com",
-        std::string_view(address).substr(0, 255));
+    const absl::Status invalid =
+        InvalidInput("to", "expected one ASCII address, such as anna@example.com");
+    return WithCliText(invalid, fmt::format("invalid --deliver-to `{}`: {}", address.substr(0, 255),
+                                            Message(invalid)));
   }
   command::Recipient recipient;
   recipient.set_address(read->path.mailbox());
@@ -52,8 +53,8 @@ absl::Status ChooseSkipped(const admin::KeptSelection& asked, RedeliveryPlan* pl
     } else if (kind == "in-doubt") {
       plan->skips_in_doubt = false;
     } else {
-      return absl::InvalidArgumentError(
-          "invalid --include: expected told, spam, dsn, never-known or in-doubt");
+      return WithCliText(InvalidInput("include", "unknown kind of mail to include"),
+                         "invalid --include: expected told, spam, dsn, never-known or in-doubt");
     }
   }
   return absl::OkStatus();
@@ -134,7 +135,8 @@ absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
   const admin::KeptSelection& asked = job.selection();
   const bool is_undelivered = asked.failed() || SelectsDeadLetters(asked);
   if (asked.all() && !is_undelivered) {
-    return absl::InvalidArgumentError(
+    return WithCliText(
+        InvalidInput("all", "delivered mail cannot be redelivered for all domains"),
         "a redelivery cannot select all domains, except with --failed, --removed or --quarantined");
   }
   RedeliveryPlan plan;
@@ -149,11 +151,14 @@ absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
   }
   HOLDFAST_RETURN_IF_ERROR(ChooseSkipped(asked, &plan));
   if (!asked.has_since() && !is_undelivered && !asked.waiting()) {
-    return absl::InvalidArgumentError(
+    return WithCliText(
+        InvalidInput("since", "enter the time of the backup that the primary was restored from"),
         "--since is required: the time of the backup that the primary was restored from");
   }
   if (asked.waiting() && job.to().empty()) {
-    return absl::InvalidArgumentError("--waiting needs --to, because the originals stay queued");
+    return WithCliText(
+        InvalidInput("to", "enter another mailbox, because the originals stay queued"),
+        "--waiting needs --to, because the originals stay queued");
   }
   if (!job.to().empty()) {
     HOLDFAST_ASSIGN_OR_RETURN(plan.to, MailboxOf(job.to()));

@@ -40,6 +40,10 @@ void EventFrame::AddEntries(const admin::MailEvent& event, LogPosition position)
   std::vector<IndexEntry>& entries = piece_.entries;
   entries.push_back(MessageEntry(event.queue_id(), position));
   if (!event.about().empty()) entries.push_back(MessageEntry(event.about(), position));
+  if (const std::string& original = event.redelivery_of(); !original.empty()) {
+    entries.push_back(MessageEntry(original, position));
+    entries.push_back(TermEntry(Term{TermKind::kFeedback, ""}.Hash(), original));
+  }
   if (event.queue_id().empty()) return;
   const std::vector<Term> terms = TermsOf(event);
   for (const Term& term : terms) entries.push_back(TermEntry(term.Hash(), event.queue_id()));

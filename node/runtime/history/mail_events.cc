@@ -71,6 +71,8 @@ void SetEnvelope(const command::Envelope& envelope, MailEvent& event) {
   if (envelope.has_rules()) SetRules(envelope.rules(), event);
   SetOriginalRecipients(envelope, event);
   if (envelope.has_redelivery()) event.set_redelivery_of(envelope.redelivery().source().queue_id());
+  if (envelope.redelivery().redirected())
+    *event.mutable_redelivered_for() = envelope.redelivery().source_addresses();
   event.set_client(envelope.client());
   event.set_client_name(envelope.client_name());
   event.set_ehlo(envelope.ehlo());

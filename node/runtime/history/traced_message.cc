@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "node/runtime/history/search_terms.h"
+#include "queue/dsn/explain.h"
 #include "queue/state/dead_letters.h"
 
 namespace holdfast::node {
@@ -72,7 +73,8 @@ class RecipientStates {
 
 std::string ReplyOf(const admin::MailEvent& event) {
   std::string reply = event.code() == 0 ? "" : std::to_string(event.code()) + ' ';
-  if (!event.text().starts_with(event.enhanced())) reply.append(event.enhanced()).append(1, ' ');
+  if (!event.text().starts_with(event.enhanced()) && !queue::BeginsWithStatus(event.text()))
+    reply.append(event.enhanced()).append(1, ' ');
   reply += event.text();
   return reply;
 }

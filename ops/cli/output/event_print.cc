@@ -75,9 +75,12 @@ void AddAnswer(const admin::MailEvent& event, const EventStyle& style, Line& lin
   if (style.with_recipient && event.recipients_size() > 0) line.Add("", event.recipients(0));
   line.Add("", event.remote());
   std::string answer = event.code() == 0 ? "" : format("{} ", event.code());
-  const bool said = event.enhanced().empty() || event.text().starts_with(event.enhanced());
+  // A refusal that is deferred has the status 4.x.x, although its text begins with 5.x.x.
+  const std::string& text = event.text();
+  const bool said =
+      text.starts_with(event.enhanced()) || text.starts_with("4.") || text.starts_with("5.");
   if (!said) answer += event.enhanced() + " ";
-  line.Add("", answer + event.text(), kAnswerCharactersMax);
+  line.Add("", answer + text, kAnswerCharactersMax);
   line.Add("reason", event.bounce_class());
   if (event.late()) line.Add("", "reported by a DSN");
   if (event.suppresses()) line.Add("", "address suppressed");

@@ -52,6 +52,10 @@ class World:
         node.cli("policy", "apply", "-", input_text=policy)
         self.scheduled, self.held = node.send("HOLDFOR=86400"), node.send("HOLDFOR=86400")
         node.cli("queue", "hold", self.held)
+        self.stopped = [node.send("HOLDFOR=86400"), node.send("HOLDFOR=86400")]
+        for verb, one in zip(("remove", "bounce"), self.stopped):
+            node.cli("queue", verb, one, "--reason", "spam")
+        self.job = self.ask("Kept/RedeliverBegin", selection={"removed": True, "queue_ids": self.stopped[:1]})["job"]
         self.suppress()
 
     def suppress(self):
@@ -67,6 +71,7 @@ class World:
         """What only an operator may change."""
         return {"mail": [self.ask("Admin/QueueShow", queue_id=one)["recipients"]
                          for one in (self.scheduled, self.held)],
+                "redeliveries": self.ask("Kept/RedeliverList"),
                 "erased": [row for row in self.suppressions() if row["forgotten"]],
                 "policy": self.ask("Admin/PolicyShow"), "accounts": self.ask("Accounts/AccountList")}
 
@@ -79,6 +84,9 @@ class World:
     def valid_requests(self, method):
         """Requests that have an effect, to which each field is added."""
         return {"QueueRetry": [{"filter": {"all": True}}, {"queue_ids": [self.scheduled, self.held]}],
+                "RedeliverBegin": [{"selection": {"failed": True, "all": True}},
+                                   *({"selection": {"queue_ids": [one]}} for one in self.stopped)],
+                "RedeliverStep": [{"job": self.job}],
                 "SuppressionAdd": [{"entries": [ROW]}],
                 "SuppressionRemove": [{"selection": {"address": COMPLAINED}}, {"selection": {"domain": "p.example"}}],
                 }.get(method.name, [{}])

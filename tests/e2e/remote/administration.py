@@ -34,10 +34,11 @@ HostedExport KeptShow RedeliverList GetMailing ListMailings ListMailingFailures 
 Series BlockList RevocationList SessionLink SessionShow SessionLogin SessionLogout InvitationShow
 InvitationAccept""".split())
 FOR_HELP_DESK = FOR_VIEWERS | {"QueueRetry", "SuppressionAdd", "SuppressionRemove", "RecipientsCheck", "DomainCheck",
-                               "BlockClear"}
+                               "BlockClear", "RedeliverBegin", "RedeliverStep"}
 WITHOUT_LOGIN = {"SessionShow", "SessionLogin", "SessionLogout", "InvitationShow", "InvitationAccept"}
 # All other requests are empty.
-REQUESTS = {"SuppressionRemove": {"selection": {"address": "a@b.test"}}}
+REQUESTS = {"SuppressionRemove": {"selection": {"address": "a@b.test"}},
+            "RedeliverBegin": {"selection": {"queue_ids": ["x"]}}}
 
 
 def channel(fleet, name, number):
