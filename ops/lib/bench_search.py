@@ -55,6 +55,14 @@ TEXT: dict[str, Callable[[Mail], str]] = {
     "word of the subject": lambda mail: mail.subject.split()[1].upper(),
     "part of the address": lambda mail: f"to:{mail.recipient.partition('@')[0]}@",
 }
+# No message matches. Each run has another number, because a node remembers its latest scans.
+ABSENT = {
+    "word of a subject": "subject:invoice{}",
+    "part of an address": "to:smith{}",
+    "phrase of a reply": '"552 5.2.2 mailbox {} is full"',
+    "word, beside one that all messages have": "order smith{}",
+}
+ABSENT_RUNS = 3
 
 
 def cpu_seconds(node: harness.Node) -> float:
@@ -87,6 +95,18 @@ def measure(node: harness.Node, mails: list[Mail], kinds: dict[str, Callable[[Ma
         print(f"  {title}: {len(times)} queries, none missed; median {statistics.median(times):,.0f} ms, "
               f"longest {max(times):,.0f} ms; {cpu:,.0f} ms of the node's CPU time each; "
               f"load {os.getloadavg()[0]:.0f}", flush=True)
+
+
+def measure_absent(node: harness.Node) -> None:
+    for title, query in ABSENT.items():
+        times, cpu_times = [], []
+        for number in range(ABSENT_RUNS):
+            begin, cpu = time.monotonic(), cpu_seconds(node)
+            cases.expect_equal(found(node, query.format(number), 50), [], query)
+            times.append(time.monotonic() - begin)
+            cpu_times.append(cpu_seconds(node) - cpu)
+        print(f"  absent {title}: median {statistics.median(times):.2f} s; {statistics.median(cpu_times):.2f} s "
+              f"of the node's CPU time; load {os.getloadavg()[0]:.0f}", flush=True)
 
 
 def send(node: harness.Node, numbers: range) -> list[Mail]:
@@ -146,7 +166,8 @@ def search_stored(count: int, runs: int) -> None:
         size = sum(path.stat().st_size for path in folder.iterdir())
         print(f"{count:,} stored, in {len(list(folder.glob('*.sst')))} segments and a journal, {size >> 20} MiB:")
         measure(node, mails, EXACT, runs)
-        measure(node, mails, dict(list(TEXT.items())[:1]), 1)
+        measure(node, mails, TEXT, max(1, runs // 5))
+        measure_absent(node)
 
 
 def run(options: argparse.Namespace, machine: str) -> int:

@@ -92,8 +92,10 @@ class HistoryService final : public AdminMethods<admin::History> {
             "finds only exact addresses and ids");
       }
       const absl::Duration time = std::min(kSearchTime, (call.deadline - parts_.clock.Now()) / 2);
-      HOLDFAST_ASSIGN_OR_RETURN(pages.emplace_back(),
-                                search_.Run(*store, criteria, parts_.clock.SinceBoot() + time));
+      const auto has_left = [&call] { return call.context->IsCancelled(); };
+      HOLDFAST_ASSIGN_OR_RETURN(
+          pages.emplace_back(),
+          search_.Run(*store, criteria, parts_.clock.SinceBoot() + time, has_left));
     }
     // An id that was accepted was not rejected.
     if (rejections && (criteria.queue_id().empty() || pages.back().messages().empty())) {

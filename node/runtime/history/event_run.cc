@@ -2,8 +2,10 @@
 
 #include <google/protobuf/io/coded_stream.h>
 
+#include <algorithm>
 #include <utility>
 
+#include "node/runtime/history/text_match.h"
 #include "proto/history_files.pb.h"
 
 namespace holdfast::node {
@@ -63,6 +65,31 @@ absl::Status VisitEvents(std::string_view run, uint64_t first, uint64_t last,
     history::LoggedEvent event;
     if (!event.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return Unreadable();
     if (!visit(std::move(event))) break;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status VisitEventsWith(std::string_view run, const std::vector<std::string>& needles,
+                             const std::function<void(const admin::MailEvent&)>& visit) {
+  std::vector<size_t> hits(needles.size());  // The next one of each needle.
+  history::LoggedEvent logged;
+  for (std::string_view rest = run; !rest.empty();) {
+    const size_t from = run.size() - rest.size();
+    size_t hit = std::string_view::npos;
+    for (size_t i = 0; i < needles.size(); ++i) {
+      if (hits[i] <= from) hits[i] = FindNeedle(run, needles[i], from);
+      hit = std::min(hit, hits[i]);
+    }
+    if (hit == std::string_view::npos) break;
+    std::string_view bytes;
+    for (uint64_t index = 0; run.size() - rest.size() <= hit;) {
+      if (!TakeEvent(&rest, &bytes, &index)) return Unreadable();
+    }
+    // Unlike parsing, merging reuses the memory of the previous event's strings.
+    logged.mutable_event()->Clear();
+    CodedInputStream in = Reader(bytes);
+    if (!logged.MergeFromCodedStream(&in)) return Unreadable();
+    visit(logged.event());
   }
   return absl::OkStatus();
 }

@@ -8,6 +8,7 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 #include "proto/history_rows.pb.h"
@@ -21,6 +22,10 @@ void AppendEvent(const history::LoggedEvent& event, std::string* run);
 absl::Status VisitEvents(std::string_view run, uint64_t first, uint64_t last,
                          const std::function<bool(history::LoggedEvent)>& visit,
                          std::string_view needle = "");
+
+// Visits the events in whose bytes FindNeedle() finds one of `needles`, and parses no others.
+absl::Status VisitEventsWith(std::string_view run, const std::vector<std::string>& needles,
+                             const std::function<void(const admin::MailEvent&)>& visit);
 
 // The log index of the first event.
 absl::StatusOr<uint64_t> FirstEntryOf(std::string_view run);

@@ -204,6 +204,7 @@ absl::Status HistoryStore::LoadJournals(const std::vector<uint64_t>& numbers, ui
     }
     if (journal_ != nullptr) StartSealing(std::exchange(journal_, nullptr));
     HOLDFAST_RETURN_IF_ERROR(OpenJournal(number));
+    was_torn_ = journal_->was_torn();
   }
   return journal_ == nullptr ? OpenJournal(sealed + 1) : absl::OkStatus();
 }
@@ -289,7 +290,7 @@ absl::Status HistoryStore::Seal(const Journal& journal, const history::StoreStat
   return absl::OkStatus();
 }
 
-HistoryStore::Segments HistoryStore::SegmentsSince(absl::Time since) const {
+Segments HistoryStore::SegmentsSince(absl::Time since) const {
   Segments segments;
   MutexLock lock(mutex_);
   for (const auto& segment : sealed_) {
@@ -308,8 +309,9 @@ absl::Status HistoryStore::Find(const Term& term, std::string_view below, absl::
   }
 }
 
-IdCursor HistoryStore::Cursor(const std::vector<Term>& terms, absl::Time since) const {
-  return {SegmentsSince(since), terms};
+IdCursor HistoryStore::Cursor(const std::vector<Term>& terms, absl::Time since,
+                              Damage* damage) const {
+  return {SegmentsSince(since), terms, damage};
 }
 
 absl::StatusOr<HistoryStore::Message> HistoryStore::ReadMessage(const std::string& queue_id,
@@ -325,6 +327,8 @@ absl::StatusOr<HistoryStore::Message> HistoryStore::ReadMessage(const std::strin
   Ends ends;
   const auto take = [&](GroupId group, history::LoggedEvent logged) {
     admin::MailEvent& event = *logged.mutable_event();
+    if (event.redelivery_of() == queue_id && message.redeliveries.size() < reading.events_max)
+      message.redeliveries.push_back(event);
     if (event.queue_id() != queue_id && event.about() != queue_id) return;
     ends.Note(queue_id, event);
     if (events.size() >= reading.events_max &&
@@ -339,7 +343,10 @@ absl::StatusOr<HistoryStore::Message> HistoryStore::ReadMessage(const std::strin
   for (const std::shared_ptr<const Segment>& segment : SegmentsSince(TimeOf(queue_id))) {
     // Segments that filled a gap were written long after their mail.
     if (!reading.feedback && segment->newest_id() < queue_id) continue;
-    HOLDFAST_RETURN_IF_ERROR(VisitMessage(*segment, queue_id, take));
+    if (absl::Status read = VisitMessage(*segment, queue_id, take); !read.ok()) {
+      if (reading.damage == nullptr) return read;
+      reading.damage->emplace(segment->path(), std::move(read));
+    }
     if (ends.all() && !reading.feedback) break;
   }
   // Events that filled a gap are in a later segment than their successors.

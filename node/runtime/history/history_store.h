@@ -76,11 +76,16 @@ class HistoryStore {
   absl::Status Find(const Term& term, std::string_view below, absl::Time since,
                     const std::function<bool(const std::string& queue_id)>& visit) const;
   // The candidates for any of the terms. It may have some from before `since`.
-  IdCursor Cursor(const std::vector<Term>& terms, absl::Time since) const;
+  IdCursor Cursor(const std::vector<Term>& terms, absl::Time since, Damage* damage = nullptr) const;
+  // The oldest first, without those that ended before `since`.
+  Segments SegmentsSince(absl::Time since) const;
+  // Whether Open() cut off a damaged or incomplete end.
+  bool was_torn() const { return was_torn_; }
   // Some segments lack the terms that are new in kIndexVersion.
   bool reindexing() const { return reindexing_; }
   // A message's events with their ids, in log order. Very long lists are cut off at the end.
   struct Message {
+    std::vector<admin::MailEvent> redeliveries;  // The acceptance of each that names this message.
     std::vector<admin::MailEvent> events;
     uint64_t left_out = 0;
   };
@@ -89,6 +94,7 @@ class HistoryStore {
     size_t events_max = 0;
     bool all_outcomes = false;  // Beyond `events_max`, only deferrals are left out.
     bool feedback = true;       // False: segments after the message's end are not read.
+    Damage* damage = nullptr;   // If set, it gets the errors, and the other segments are read.
   };
   absl::StatusOr<Message> ReadMessage(const std::string& queue_id, const Reading& reading) const;
   // Visits a group's events from entry `first` on, until `visit` returns false. Each names the
@@ -109,8 +115,6 @@ class HistoryStore {
   absl::Time KeptSince() const;
 
  private:
-  using Segments = std::vector<std::shared_ptr<const Segment>>;
-
   explicit HistoryStore(const HistoryStoreOptions& options);
   absl::Status Load();
   absl::Status LoadSealed(uint64_t newest);
@@ -128,11 +132,10 @@ class HistoryStore {
   void Reindex();
   absl::Time Now() const;
   void Drop(absl::Time now);
-  // The oldest first, without those that ended before `since`.
-  Segments SegmentsSince(absl::Time since) const;
 
   const HistoryStoreOptions options_;
   const std::shared_ptr<rocksdb::Cache> cache_;
+  bool was_torn_ = false;  // Constant after Open().
 
   // Used only by the writer.
   Covers covers_;

@@ -11,8 +11,8 @@ constexpr size_t kIdsReadAtOnce = 256;
 
 }  // namespace
 
-IdCursor::IdCursor(const std::vector<std::shared_ptr<const Segment>>& segments,
-                   const std::vector<Term>& terms) {
+IdCursor::IdCursor(const Segments& segments, const std::vector<Term>& terms, Damage* damage)
+    : damage_(damage) {
   for (const std::shared_ptr<const Segment>& segment : segments) {
     const std::string newest = segment->newest_id();
     if (newest.empty()) continue;
@@ -37,8 +37,12 @@ absl::StatusOr<std::string> IdCursor::Seek(Rank from) {
     const Reader& newest = readers_.front();
     if (newest.has_next && newest.next >= from) return QueueIdOf(newest.next);
     std::ranges::pop_heap(readers_, IsOlder);
-    HOLDFAST_ASSIGN_OR_RETURN(const bool has_more, Advance(readers_.back(), from));
-    if (has_more) {
+    const absl::StatusOr<bool> has_more = Advance(readers_.back(), from);
+    if (!has_more.ok()) {
+      if (damage_ == nullptr) return has_more.status();
+      damage_->emplace(readers_.back().segment->path(), has_more.status());
+    }
+    if (has_more.value_or(false)) {
       std::ranges::push_heap(readers_, IsOlder);
     } else {
       readers_.pop_back();

@@ -17,8 +17,8 @@ namespace holdfast::node {
 
 class IdCursor {
  public:
-  IdCursor(const std::vector<std::shared_ptr<const Segment>>& segments,
-           const std::vector<Term>& terms);
+  // With `damage`, an error is noted there, and the cursor goes on without that segment.
+  IdCursor(const Segments& segments, const std::vector<Term>& terms, Damage* damage);
 
   // The newest such id; empty: there is none. `id` must not grow from call to call.
   absl::StatusOr<std::string> AtOrBelow(std::string_view id);
@@ -43,6 +43,7 @@ class IdCursor {
   static absl::StatusOr<bool> Advance(Reader& reader, Rank from);
   static bool IsOlder(const Reader& a, const Reader& b) { return b.next < a.next; }
 
+  Damage* damage_;
   std::vector<Reader> readers_;  // A heap, so a segment is read only when it may have the next id.
 };
 

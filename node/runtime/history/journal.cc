@@ -55,9 +55,10 @@ absl::StatusOr<std::shared_ptr<Journal>> Journal::Open(const std::string& path, 
   HOLDFAST_RETURN_IF_ERROR(FromRocksDb(env.GetFileSize(path, &file_bytes), "opening history"));
   while (journal->bytes() < file_bytes) {
     const uint64_t begin = journal->bytes();
-    HOLDFAST_ASSIGN_OR_RETURN(const auto piece, journal->ReadPiece(begin, file_bytes));
+    std::string rest;
+    HOLDFAST_ASSIGN_OR_RETURN(const auto piece, journal->ReadPiece(begin, file_bytes, rest));
     if (piece) {
-      journal->Take(*piece);
+      journal->Take(*piece, rest);
       for (const auto& [group, cover] : piece->frame.covers()) (*covers)[GroupId(group)] = cover;
       continue;
     }
@@ -71,8 +72,8 @@ absl::StatusOr<std::shared_ptr<Journal>> Journal::Open(const std::string& path, 
   return journal;
 }
 
-absl::StatusOr<std::optional<JournalPiece>> Journal::ReadPiece(uint64_t offset,
-                                                               uint64_t file_bytes) const {
+absl::StatusOr<std::optional<JournalPiece>> Journal::ReadPiece(uint64_t offset, uint64_t file_bytes,
+                                                               std::string& rest) const {
   const std::optional<JournalPiece> torn;
   std::string head;
   if (file_bytes - offset < kHeadBytes) return torn;
@@ -82,7 +83,6 @@ absl::StatusOr<std::optional<JournalPiece>> Journal::ReadPiece(uint64_t offset,
   const uint64_t body_bytes = numbers.LittleEndian(4);
   const uint64_t frame_bytes = numbers.LittleEndian(4);
   if (file_bytes - offset - kHeadBytes < body_bytes + frame_bytes) return torn;
-  std::string rest;
   HOLDFAST_RETURN_IF_ERROR(ReadBytes(offset + kHeadBytes, body_bytes + frame_bytes, &rest));
   if (Crc32c(rest, Crc32c(head.substr(kChecksumBytes))) != checksum) return torn;
   std::optional<JournalPiece> piece(std::in_place);
@@ -111,31 +111,42 @@ absl::Status Journal::ReadBytes(uint64_t offset, uint64_t count, std::string* by
   return absl::OkStatus();
 }
 
+absl::Status Journal::ReadExtent(Extent extent, std::string* events) const {
+  HOLDFAST_RETURN_IF_ERROR(ReadBytes(extent.offset, extent.bytes, events));
+  if (Crc32c(*events) == extent.checksum) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kDataLoss, "{}: checksum mismatch at offset {}", path_,
+                    extent.offset);
+}
+
 absl::Status Journal::Write(EventFrame& frame, const GroupCovers& covers, absl::Time now) {
   const std::string& bytes = frame.Finish(covers, now);
   rocksdb::Status written = writer_->Append(bytes);
   if (written.ok()) written = writer_->Flush();
   HOLDFAST_RETURN_IF_ERROR(FromRocksDb(written, "writing history"));
-  Take(frame.piece());
+  Take(frame.piece(), std::string_view(bytes).substr(kHeadBytes));
   return absl::OkStatus();
 }
 
-void Journal::Take(const JournalPiece& piece) {
+void Journal::Take(const JournalPiece& piece, std::string_view rest) {
   MutexLock lock(mutex_);
-  uint64_t offset = end_ + kHeadBytes;
+  Extent all{.offset = end_ + kHeadBytes};
   for (const history::RunPlace& run : piece.frame.runs()) {
-    TakeRun(run, offset);
-    offset += run.bytes();
+    const std::string_view events = rest.substr(0, run.bytes());
+    rest.remove_prefix(events.size());
+    TakeRun(run, {all.offset + all.bytes, run.bytes(), Crc32c(events)});
+    all.bytes += run.bytes();
+    all.checksum = Crc32c(events, all.checksum);
   }
+  if (all.bytes > 0) frames_.push_back(all);
   index_.insert(index_.end(), piece.entries.begin(), piece.entries.end());
   newest_id_ = std::max(newest_id_, piece.frame.newest_id());
   begun_ = std::min(begun_, absl::FromUnixMicros(piece.frame.written_us()));
   end_ += piece.bytes;
 }
 
-void Journal::TakeRun(const history::RunPlace& run, uint64_t offset) {
+void Journal::TakeRun(const history::RunPlace& run, Extent extent) {
   std::vector<RunLocation>& locations = runs_[GroupId(run.group())];
-  const RunLocation location{run.first(), run.last(), run.previous(), offset, run.bytes()};
+  const RunLocation location{run.first(), run.last(), run.previous(), extent};
   auto at = locations.end();
   // A run that fills a gap belongs before later runs.
   if (!locations.empty() && locations.back().last >= location.last) {
@@ -186,8 +197,24 @@ absl::StatusOr<std::optional<Segment::Run>> Journal::ReadRun(GroupId group, uint
     location = *at;
   }
   std::optional<Run> run(Run{location.first, location.last, {}});
-  HOLDFAST_RETURN_IF_ERROR(ReadBytes(location.offset, location.bytes, &run->events));
+  HOLDFAST_RETURN_IF_ERROR(ReadExtent(location.extent, &run->events));
   return run;
+}
+
+absl::StatusOr<bool> Journal::Scan(uint64_t* position, size_t bytes,
+                                   const RunVisitor& visit) const {
+  std::string events;
+  for (size_t read = 0; read < bytes; read += events.size()) {
+    Extent extent;
+    {
+      MutexLock lock(mutex_);
+      if (*position >= frames_.size()) return false;
+      extent = frames_[(*position)++];
+    }
+    HOLDFAST_RETURN_IF_ERROR(ReadExtent(extent, &events));
+    HOLDFAST_RETURN_IF_ERROR(visit(events));
+  }
+  return true;
 }
 
 std::string Journal::newest_id() const {
@@ -271,7 +298,7 @@ absl::Status Journal::VisitRuns(
       if (joined.events.empty()) joined.first = location.first;
       joined.last = location.last;
       std::string events;
-      HOLDFAST_RETURN_IF_ERROR(ReadBytes(location.offset, location.bytes, &events));
+      HOLDFAST_RETURN_IF_ERROR(ReadExtent(location.extent, &events));
       joined.events += events;
     }
     HOLDFAST_RETURN_IF_ERROR(visit(group, joined));

@@ -47,7 +47,7 @@ class Journal final : public Segment {
   // Does the sorting that the next search would have to wait for.
   void SortIndex() const;
 
-  const std::string& path() const { return path_; }
+  const std::string& path() const override { return path_; }
   uint64_t number() const { return number_; }
   // Whether a torn end was truncated when the journal was opened.
   bool was_torn() const { return was_torn_; }
@@ -56,6 +56,8 @@ class Journal final : public Segment {
 
   absl::StatusOr<std::vector<IndexEntry>> Find(IndexEntry from, size_t max) const override;
   absl::StatusOr<std::optional<Run>> ReadRun(GroupId group, uint64_t index) const override;
+  absl::StatusOr<bool> Scan(uint64_t* position, size_t bytes,
+                            const RunVisitor& visit) const override;
   std::string newest_id() const override;
   history::GroupRange RangeOf(GroupId group) const override;
   absl::Time ended() const override { return absl::InfiniteFuture(); }
@@ -69,21 +71,28 @@ class Journal final : public Segment {
   absl::Status VisitRuns(const std::function<absl::Status(GroupId, const Run&)>& visit) const;
 
  private:
+  // Events in the file. The checksum detects damage after the journal was opened.
+  struct Extent {
+    uint64_t offset = 0;
+    uint32_t bytes = 0;
+    uint32_t checksum = 0;
+  };
   struct RunLocation {
     uint64_t first = 0;
     uint64_t last = 0;
     uint64_t previous = 0;
-    uint64_t offset = 0;
-    uint32_t bytes = 0;
+    Extent extent;
   };
 
   Journal(std::string path, uint64_t number);
-  // The frame at `offset`, if it is complete.
-  absl::StatusOr<std::optional<JournalPiece>> ReadPiece(uint64_t offset, uint64_t file_bytes) const;
-  void Take(const JournalPiece& piece);
-  void TakeRun(const history::RunPlace& run, uint64_t offset) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // The frame at `offset`, if it is complete. `rest` gets its bytes after the head.
+  absl::StatusOr<std::optional<JournalPiece>> ReadPiece(uint64_t offset, uint64_t file_bytes,
+                                                        std::string& rest) const;
+  void Take(const JournalPiece& piece, std::string_view rest);
+  void TakeRun(const history::RunPlace& run, Extent extent) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void Sort() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status ReadBytes(uint64_t offset, uint64_t count, std::string* bytes) const;
+  absl::Status ReadExtent(Extent extent, std::string* events) const;
 
   const std::string path_;
   const uint64_t number_;
@@ -96,6 +105,7 @@ class Journal final : public Segment {
   absl::Time begun_ ABSL_GUARDED_BY(mutex_) = absl::InfiniteFuture();
   std::string newest_id_ ABSL_GUARDED_BY(mutex_);
   std::map<GroupId, std::vector<RunLocation>> runs_ ABSL_GUARDED_BY(mutex_);  // By `last`.
+  std::vector<Extent> frames_ ABSL_GUARDED_BY(mutex_);  // All runs of each frame that has any.
   // The first `sorted_` entries are sorted; readers sort the rest.
   mutable std::vector<IndexEntry> index_ ABSL_GUARDED_BY(mutex_);
   mutable size_t sorted_ ABSL_GUARDED_BY(mutex_) = 0;

@@ -159,6 +159,10 @@ absl::Status RejectionLog::Write(std::vector<history::LoggedEvent> events) {
     next_maintenance_ = now + kRejectionTidyInterval;
     if (store_ == nullptr) {
       auto opened = HistoryStore::Open(options_.store);
+      if (opened.ok() ? (*opened)->was_torn() : absl::IsDataLoss(opened.status())) {
+        MutexLock lock(mutex_);
+        last_damage_ = parts_.clock.Now();
+      }
       if (std::error_code error; absl::IsDataLoss(opened.status())) {
         std::filesystem::remove_all(options_.store.directory, error);
         opened = HistoryStore::Open(options_.store);
@@ -188,12 +192,16 @@ absl::Status RejectionLog::Write(std::vector<history::LoggedEvent> events) {
 
 void RejectionLog::Answer(const peer_call::Rejections& question, const PeerAnswer& reply) {
   const absl::Duration until = parts_.clock.SinceBoot() + kRejectionSearchTime;
+  ++waiting_searches_;
   const bool posted = searches_.TryPost([this, question, reply, until] {
+    --waiting_searches_;
     absl::StatusOr<peer_call::Answer> answer = Search(question, until);
     if (!answer.ok()) return reply(absl::FailedPreconditionError(answer.status().message()));
     reply(std::move(answer));
   });
-  if (!posted) reply(absl::FailedPreconditionError("it is busy with other searches"));
+  if (posted) return;
+  --waiting_searches_;
+  reply(absl::FailedPreconditionError("it is busy with other searches"));
 }
 
 absl::StatusOr<peer_call::Answer> RejectionLog::Search(const peer_call::Rejections& question,
@@ -207,7 +215,11 @@ absl::StatusOr<peer_call::Answer> RejectionLog::Search(const peer_call::Rejectio
                             SearchCriteria::Read(request, question.delimiters()));
   HOLDFAST_ASSIGN_OR_RETURN(const auto store, Flush());
   until = std::max(until, parts_.clock.SinceBoot() + kRejectionSearchTimeMin);
-  HOLDFAST_ASSIGN_OR_RETURN(admin::TraceResponse page, search_.Run(*store, criteria, until));
+  const auto another_waits = [this] { return waiting_searches_ > 0; };
+  HOLDFAST_ASSIGN_OR_RETURN(admin::TraceResponse page,
+                            search_.Run(*store, criteria, until, another_waits));
+  for (std::string& warning : *page.mutable_warnings())
+    warning += format(" on node {}", parts_.node.value());
   // Positions in the store are not unique in the cluster.
   for (admin::TracedMessage& one : *page.mutable_rejections())
     one.mutable_events(0)->set_id(one.queue_id());
@@ -222,6 +234,11 @@ absl::StatusOr<peer_call::Answer> RejectionLog::Search(const peer_call::Rejectio
   if (MutexLock lock(mutex_); last_dropped_ >= since && request.page_token().empty()) {
     page.add_warnings(format("node {} could not record {} rejections, the last at {}; see its log",
                              parts_.node.value(), dropped_, text_of(last_dropped_)));
+  }
+  if (MutexLock lock(mutex_); last_damage_ >= since) {
+    page.add_warnings(
+        format("node {} has lost rejections from before {}, because a file was damaged",
+               parts_.node.value(), text_of(last_damage_)));
   }
   peer_call::Answer answer;
   answer.mutable_rejections()->set_page(page.SerializeAsString());

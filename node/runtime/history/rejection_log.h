@@ -11,6 +11,7 @@
 
 #include <absl/time/time.h>
 
+#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
@@ -78,6 +79,7 @@ class RejectionLog {
   const Parts parts_;
   const Options options_;
   StoreSearch search_{parts_.clock};
+  std::atomic<size_t> waiting_searches_ = 0;
 
   Mutex writing_;                                                  // Taken before mutex_.
   std::shared_ptr<HistoryStore> store_ ABSL_GUARDED_BY(writing_);  // Null after a failure.
@@ -91,6 +93,7 @@ class RejectionLog {
   Waiting waiting_ ABSL_GUARDED_BY(mutex_);
   uint64_t dropped_ ABSL_GUARDED_BY(mutex_) = 0;
   absl::Time last_dropped_ ABSL_GUARDED_BY(mutex_) = absl::InfinitePast();
+  absl::Time last_damage_ ABSL_GUARDED_BY(mutex_) = absl::InfinitePast();
 
   ThreadContext searches_;
   std::thread writer_;

@@ -53,6 +53,20 @@ TEST_F(RejectionLogTest, ContinuesAfterARestart) {
   }
 }
 
+TEST_F(RejectionLogTest, DamageIsReportedBeforeAndAfterARestart) {
+  {
+    RejectionLog log({peers_, clock_, NodeId(1)}, options_);
+    Reject(log, "192.0.2.2", "jnae@b.test");
+    EXPECT_THAT(Find(log, "jnae").warnings(), testing::IsEmpty());
+    std::fstream(options_.store.directory + "/000001.journal").seekp(40) << "damage";
+    EXPECT_THAT(Find(log, "jnae").warnings(),
+                testing::ElementsAre(testing::EndsWith("is damaged on node 1")));
+  }
+  RejectionLog log({peers_, clock_, NodeId(1)}, options_);
+  EXPECT_THAT(Find(log, "jnae").warnings(),
+              testing::ElementsAre(testing::StartsWith("node 1 has lost rejections")));
+}
+
 TEST_F(RejectionLogTest, ANodeThatCannotWriteIsNamed) {
   std::ofstream(options_.store.directory) << "not a directory";
   RejectionLog log({peers_, clock_, NodeId(1)}, options_);

@@ -6,6 +6,7 @@
 #include <rocksdb/sst_file_writer.h>
 #include <rocksdb/table.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -24,6 +25,9 @@ using raft::ToSlice;
 
 constexpr std::string_view kStateKey = "s";
 constexpr int kGroupBytes = 1;
+// A position of Scan() is a group, followed by a log index of this many bits.
+constexpr int kScanIndexBits = 56;
+constexpr uint64_t kEntriesAfterDamage = 64;  // About one block.
 
 std::string RunKey(GroupId group, uint64_t last) {
   std::string key = "e";
@@ -82,7 +86,10 @@ absl::Status SealedSegment::Write(const Journal& journal, const history::StoreSt
   return FromRocksDb(rocksdb::Env::Default()->RenameFile(part, path), "sealing history");
 }
 
-absl::StatusOr<std::unique_ptr<rocksdb::Iterator>> SealedSegment::Seek(std::string_view key) const {
+absl::StatusOr<std::unique_ptr<rocksdb::Iterator>> SealedSegment::Seek(std::string_view key,
+                                                                       bool fill_cache) const {
+  rocksdb::ReadOptions options;
+  options.fill_cache = fill_cache;
   std::unique_ptr<rocksdb::Iterator> row;
   {
     MutexLock lock(mutex_);
@@ -91,7 +98,7 @@ absl::StatusOr<std::unique_ptr<rocksdb::Iterator>> SealedSegment::Seek(std::stri
       HOLDFAST_RETURN_IF_ERROR(FromRocksDb(reader->Open(path_), path_));
       reader_ = std::move(reader);
     }
-    row.reset(reader_->NewIterator({}));
+    row.reset(reader_->NewIterator(options));
   }
   row->Seek(ToSlice(key));
   HOLDFAST_RETURN_IF_ERROR(FromRocksDb(row->status(), path_));
@@ -161,6 +168,30 @@ absl::StatusOr<std::optional<Segment::Run>> SealedSegment::ReadRun(GroupId group
   run->last = key.BigEndian(8);
   HOLDFAST_ASSIGN_OR_RETURN(run->first, FirstEntryOf(run->events));
   return run;
+}
+
+absl::StatusOr<bool> SealedSegment::Scan(uint64_t* position, size_t bytes,
+                                         const RunVisitor& visit) const {
+  for (const history::GroupRange& range : facts_.groups()) {
+    const uint64_t base = uint64_t{range.group()} << kScanIndexBits;
+    if (*position > base + range.last()) continue;
+    const uint64_t first = std::max(*position, base + range.first()) - base;
+    *position = base + first + kEntriesAfterDamage;
+    // A scan would evict what other searches need.
+    HOLDFAST_ASSIGN_OR_RETURN(const auto row,
+                              Seek(RunKey(GroupId(range.group()), first), /*fill_cache=*/false));
+    for (size_t read = 0; row->Valid() && row->key().starts_with("e"); row->Next()) {
+      raft::ByteReader key(FromSlice(row->key()).substr(1));
+      const uint64_t group = key.BigEndian(kGroupBytes);
+      *position = (group << kScanIndexBits) + key.BigEndian(8) + 1;
+      HOLDFAST_RETURN_IF_ERROR(visit(FromSlice(row->value())));
+      read += row->value().size();
+      if (read >= bytes) return true;
+    }
+    HOLDFAST_RETURN_IF_ERROR(FromRocksDb(row->status(), path_));
+    break;
+  }
+  return false;
 }
 
 history::GroupRange SealedSegment::RangeOf(GroupId group) const {

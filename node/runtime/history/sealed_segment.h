@@ -44,17 +44,20 @@ class SealedSegment final : public Segment {
                                                 const std::atomic<bool>& stop) const;
 
   const history::SegmentFacts& facts() const { return facts_; }
-  const std::string& path() const { return path_; }
+  const std::string& path() const override { return path_; }
 
   absl::StatusOr<std::vector<IndexEntry>> Find(IndexEntry from, size_t max) const override;
   absl::StatusOr<std::optional<Run>> ReadRun(GroupId group, uint64_t index) const override;
+  absl::StatusOr<bool> Scan(uint64_t* position, size_t bytes,
+                            const RunVisitor& visit) const override;
   std::string newest_id() const override { return facts_.newest_id(); }
   history::GroupRange RangeOf(GroupId group) const override;
   absl::Time ended() const override { return absl::FromUnixMicros(facts_.ended_us()); }
   uint64_t bytes() const override { return bytes_; }
 
  private:
-  absl::StatusOr<std::unique_ptr<rocksdb::Iterator>> Seek(std::string_view key) const;
+  absl::StatusOr<std::unique_ptr<rocksdb::Iterator>> Seek(std::string_view key,
+                                                          bool fill_cache = true) const;
 
   const std::string path_;
   const history::SegmentFacts facts_;

@@ -3,16 +3,14 @@
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
-#include <clocale>
-#include <cwctype>
 #include <functional>
 #include <utility>
 
 #include "base/ascii.h"
 #include "base/text.h"
-#include "base/utf8.h"
 #include "node/config/sender_key.h"
 #include "node/runtime/history/search_query.h"
+#include "node/runtime/history/text_match.h"
 #include "node/runtime/history/traced_message.h"
 #include "queue/state/queue_types.h"
 #include "smtp/protocol/address.h"
@@ -24,34 +22,35 @@ namespace {
 constexpr uint32_t kResultsDefault = 50;
 constexpr uint32_t kResultsMax = 500;
 
-void AppendCodePoint(char32_t point, std::string& out) {
-  if (point < 0x80) return out.push_back(static_cast<char>(point));
-  int following = 1 + static_cast<int>(point >= 0x800) + static_cast<int>(point >= 0x10000);
-  out += static_cast<char>(0xFF80 >> following | point >> (6 * following));
-  while (following-- > 0) out += static_cast<char>(0x80 | (point >> (6 * following) & 0x3F));
+// The bits of TextFilter::fragments. Match() alone checks further words.
+enum FragmentBit : uint8_t { kSubjectBit, kFromBit, kToBit, kEitherBit, kFirstWordBit };
+constexpr size_t kFilteredWordsMax = 8;
+
+// Appends the fields in which words are searched, each on a line.
+void AppendSearchedText(const admin::MailEvent& event, std::string& text) {
+  const auto add = [&text](std::string_view field) {
+    if (!field.empty()) text.append(1, '\n').append(field);
+  };
+  add(event.remote());
+  add(ReplyOf(event));
+  if (!IsArrival(event.type())) return;
+  for (const std::string* field :
+       {&event.sender(), &event.from_address(), &event.subject(), &event.message_id(),
+        &event.user(), &event.client(), &event.client_name(), &event.original_sender()}) {
+    add(*field);
+  }
+  std::ranges::for_each(event.recipients(), add);
+  std::ranges::for_each(event.original_recipients(), add);
+  std::ranges::for_each(event.redirects(), add, &admin::Redirect::from);
 }
 
-std::string FoldCase(std::string text) {
-  unsigned char all_bits = 0;
-  for (char& c : text) {
-    all_bits |= static_cast<unsigned char>(c);
-    c = absl::ascii_tolower(c);
-  }
-  static auto* const kUnicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
-  if (all_bits < 0x80 || kUnicode == nullptr) return text;
-  std::string folded;
-  for (std::string_view rest = text; !rest.empty();) {
-    const size_t bytes = std::max<size_t>(Utf8CharacterBytes(rest), 1);
-    if (bytes == 1) {
-      folded += rest.front();
-    } else {
-      // Through upper case, because Greek has two small sigmas.
-      const wint_t upper = towupper_l(CodePointOf(rest.substr(0, bytes)), kUnicode);
-      AppendCodePoint(towlower_l(upper, kUnicode), folded);
-    }
-    rest.remove_prefix(bytes);
-  }
-  return folded;
+// The end of a fragment that an event must have in a single string. ReplyOf() joins a number and two
+// strings, and SenderOf() makes up "<>".
+std::string_view StoredPartOf(std::string_view fragment) {
+  const std::string_view codes = fragment.substr(0, fragment.find_first_not_of("0123456789. "));
+  const bool may_be_code = fragment.size() <= 3 && codes == fragment;
+  if (may_be_code || fragment == "<" || fragment == ">") return "";
+  return fragment.substr(codes.rfind(' ') + 1);
 }
 
 absl::Time RequestedTime(const google::protobuf::Timestamp& time) {
@@ -179,6 +178,58 @@ std::vector<std::vector<Term>> SearchCriteria::IndexTerms() const {
   return lists;
 }
 
+SearchCriteria::TextFilter SearchCriteria::Filter() const {
+  TextFilter filter;
+  filter.has_terms = IndexTerms().front().front().kind != TermKind::kAny;
+  const auto add = [&filter](size_t bit, const Fragment& fragment) {
+    // With a line end, it may span two events.
+    if (fragment.folded.empty() || fragment.folded.find('\n') != std::string::npos) return;
+    filter.fragments |= 1U << bit;
+    for (const std::string& text : {fragment.folded, fragment.ascii}) {
+      filter.texts.push_back(text);
+      if (text.empty()) continue;
+      for (std::string& needle : NeedlesOf(StoredPartOf(text))) {
+        if (std::ranges::count(filter.needles, needle) == 0)
+          filter.needles.push_back(std::move(needle));
+      }
+    }
+  };
+  add(kSubjectBit, subject_);
+  if (from_ && from_->terms.empty()) add(kFromBit, from_->part);
+  if (to_ && to_->terms.empty()) add(kToBit, to_->part);
+  if (either_ && either_->terms.empty()) add(kEitherBit, either_->part);
+  for (size_t i = 0; i < std::min(words_.size(), kFilteredWordsMax); ++i)
+    add(kFirstWordBit + i, words_[i]);
+  return filter;
+}
+
+uint32_t SearchCriteria::FragmentsIn(const admin::MailEvent& event) const {
+  uint32_t fragments = 0;
+  const auto set = [&fragments](size_t bit, bool found) {
+    fragments |= static_cast<uint32_t>(found) << bit;
+  };
+  set(kSubjectBit, !subject_.folded.empty() && subject_.IsIn(FoldCase(event.subject())));
+  set(kFromBit, from_ && IsSender(*from_, event));
+  set(kToBit, to_ && NamesRecipient(*to_, event));
+  set(kEitherBit, either_ && (IsSender(*either_, event) || NamesRecipient(*either_, event)));
+  if (words_.empty()) return fragments;
+  std::string text = event.queue_id();
+  AppendSearchedText(event, text);
+  text = FoldCase(std::move(text));
+  for (size_t i = 0; i < std::min(words_.size(), kFilteredWordsMax); ++i)
+    set(kFirstWordBit + i, words_[i].IsIn(text));
+  return fragments;
+}
+
+bool SearchCriteria::NamesRecipient(const Address& wanted, const admin::MailEvent& event) const {
+  const auto is_wanted = [&](const std::string& one) { return IsAddress(wanted, one); };
+  return std::ranges::any_of(event.recipients(), is_wanted) ||
+         std::ranges::any_of(event.original_recipients(), is_wanted) ||
+         std::ranges::any_of(event.archive_copies(), is_wanted) ||
+         std::ranges::any_of(event.redirects(), is_wanted, &admin::Redirect::from) ||
+         std::ranges::any_of(event.redirects(), is_wanted, &admin::Redirect::to);
+}
+
 bool SearchCriteria::IsAddress(const Address& wanted, std::string_view address) const {
   if (address.empty()) return false;
   if (wanted.exact.empty()) return wanted.part.IsIn(FoldCase(std::string(address)));
@@ -204,22 +255,8 @@ bool SearchCriteria::IsRecipient(const Address& wanted,
 bool SearchCriteria::HasWords(std::string_view queue_id, const Events& events) const {
   if (words_.empty()) return true;
   std::string text(queue_id);
-  const auto add = [&text](std::string_view field) {
-    if (!field.empty()) text.append(1, '\n').append(field);
-  };
   for (const admin::MailEvent& event : events) {
-    if (event.queue_id() != queue_id) continue;
-    add(event.remote());
-    add(ReplyOf(event));
-    if (!IsArrival(event.type())) continue;
-    for (const std::string* field :
-         {&event.sender(), &event.from_address(), &event.subject(), &event.message_id(),
-          &event.user(), &event.client(), &event.client_name(), &event.original_sender()}) {
-      add(*field);
-    }
-    std::ranges::for_each(event.recipients(), add);
-    std::ranges::for_each(event.original_recipients(), add);
-    std::ranges::for_each(event.redirects(), add, &admin::Redirect::from);
+    if (event.queue_id() == queue_id) AppendSearchedText(event, text);
   }
   text = FoldCase(std::move(text));
   return std::ranges::all_of(words_, [&text](const Fragment& word) { return word.IsIn(text); });

@@ -37,6 +37,20 @@ class SearchCriteria {
   std::optional<std::vector<admin::TracedRecipient>> Match(std::string_view queue_id,
                                                            const Events& events) const;
 
+  // The words, subject and parts of addresses, which have no index. Each is a fragment.
+  struct TextFilter {
+    uint32_t fragments = 0;  // A bit for each. A match has each in one of its events.
+    std::vector<std::string> texts;
+    std::vector<std::string> needles;  // The bytes of an event with a fragment have one of them.
+    bool has_terms = false;            // The index also narrows the search.
+
+    bool operator==(const TextFilter&) const = default;
+  };
+  // Call it after ResolveAddresses().
+  TextFilter Filter() const;
+  // It may also set bits that are not the filter's.
+  uint32_t FragmentsIn(const admin::MailEvent& event) const;
+
   const std::string& queue_id() const { return queue_id_; }  // Empty: any.
   const std::string& below() const { return below_; }        // Ids are less. Empty: no limit.
   absl::Time since() const { return since_; }
@@ -57,7 +71,7 @@ class SearchCriteria {
   struct Address {
     std::string exact;  // As in a Term. Empty: only `part` is known.
     Fragment part;
-    std::vector<Term> terms = {};  // An exact match has one of them.
+    std::vector<Term> terms = {};  // An exact match has one of them. Empty: there is none.
   };
 
   std::optional<Address> ReadAddress(std::string_view text,
@@ -66,6 +80,7 @@ class SearchCriteria {
   bool IsAddress(const Address& wanted, std::string_view address) const;
   bool IsSender(const Address& wanted, const admin::MailEvent& event) const;
   bool IsRecipient(const Address& wanted, const admin::TracedRecipient& recipient) const;
+  bool NamesRecipient(const Address& wanted, const admin::MailEvent& event) const;
   bool HasWords(std::string_view queue_id, const Events& events) const;
   bool HasOutcome(const admin::TracedRecipient& recipient, const Events& events) const;
 

@@ -7,8 +7,12 @@
 #include <absl/time/time.h>
 
 #include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/status.h"
@@ -33,7 +37,13 @@ class Segment {
   virtual absl::StatusOr<std::vector<IndexEntry>> Find(IndexEntry from, size_t max) const = 0;
   // The group's first run that doesn't end before entry `index`.
   virtual absl::StatusOr<std::optional<Run>> ReadRun(GroupId group, uint64_t index) const = 0;
+  // Visits about `bytes` of runs from `*position` on, which begins at 0, and advances it. Returns
+  // whether more may follow. After an error, the next call tries what comes after the damage.
+  using RunVisitor = std::function<absl::Status(std::string_view events)>;
+  virtual absl::StatusOr<bool> Scan(uint64_t* position, size_t bytes,
+                                    const RunVisitor& visit) const = 0;
 
+  virtual const std::string& path() const = 0;
   // The newest message in its index; empty: there is none.
   virtual std::string newest_id() const = 0;
   // The range of the group's entries that have events; `first` is 0 if there are none.
@@ -42,5 +52,9 @@ class Segment {
   virtual absl::Time ended() const = 0;
   virtual uint64_t bytes() const = 0;
 };
+
+using Segments = std::vector<std::shared_ptr<const Segment>>;
+// The first error in each file that a reader has skipped, by path.
+using Damage = std::map<std::string, absl::Status>;
 
 }  // namespace holdfast::node

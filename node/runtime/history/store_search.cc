@@ -1,12 +1,14 @@
 #include "node/runtime/history/store_search.h"
 
-#include <absl/cleanup/cleanup.h>
-#include <absl/time/clock.h>
-
 #include <algorithm>
+#include <optional>
 #include <utility>
 
+#include "base/mutex.h"
+#include "base/text.h"
+#include "base/utf8.h"
 #include "node/runtime/history/mail_events.h"
+#include "node/runtime/history/redeliveries.h"
 #include "node/runtime/history/traced_message.h"
 #include "queue/state/queue_types.h"
 
@@ -16,33 +18,74 @@ namespace {
 constexpr size_t kEventsOfOneMax = 5'000;  // For a message that is requested by its id.
 constexpr size_t kEventsOfManyMax = 200;   // For each message that a search finds.
 constexpr size_t kPageBytesMax = 2 << 20;
-constexpr size_t kMissesOfAScan = 50;
+constexpr size_t kShortSearchStepsMax = 2'000;
 constexpr size_t kSkipsAtOnce = 64;
-constexpr absl::Duration kScanPause = absl::Milliseconds(200);
+constexpr size_t kKeptScansMax = 32;
 
 absl::Time ArrivalOf(std::string_view id) {
   return queue::QueueId::Parse(id).value_or(queue::QueueId()).time();
 }
 
+// The right to run a long search. The constructor waits for those that came earlier.
+class SearchTurn {
+ public:
+  SearchTurn(const Clock& clock, absl::Duration length) : clock_(clock), length_(length) {
+    MutexLock lock(mutex_);
+    for (const uint64_t ticket = issued_++; ticket != ended_;) changed_.Wait(mutex_);
+    end_ = clock_.SinceBoot() + length_;
+  }
+  SearchTurn(const SearchTurn&) = delete;
+  SearchTurn& operator=(const SearchTurn&) = delete;
+  ~SearchTurn() {
+    MutexLock lock(mutex_);
+    ++ended_;
+    changed_.NotifyAll();
+  }
+
+  // A turn is extended if nobody waits.
+  bool IsOver(const std::function<bool()>& interrupted) {
+    const absl::Duration now = clock_.SinceBoot();
+    if (now < end_) return false;
+    if (interrupted()) return true;
+    end_ = now + length_;
+    MutexLock lock(mutex_);
+    return issued_ - ended_ > 1;
+  }
+
+ private:
+  // Static, because the limit is for accepted and rejected mail together.
+  static inline Mutex mutex_;
+  static inline CondVar changed_;
+  static inline uint64_t issued_ ABSL_GUARDED_BY(mutex_) = 0;
+  static inline uint64_t ended_ ABSL_GUARDED_BY(mutex_) = 0;
+
+  const Clock& clock_;
+  const absl::Duration length_;
+  absl::Duration end_;
+};
+
 // Collects the matches among candidates, which come newest first.
 class PageBuilder {
  public:
-  PageBuilder(const HistoryStore& store, const SearchCriteria& criteria)
+  PageBuilder(const HistoryStore& store, const SearchCriteria& criteria, Damage& damage)
       : store_(store),
         criteria_(criteria),
-        feedback_(store.Cursor({Term{TermKind::kFeedback, ""}}, criteria.since())) {}
+        damage_(damage),
+        feedback_(store.Cursor({Term{TermKind::kFeedback, ""}}, criteria.since(), &damage)) {}
 
   absl::Status Examine(const std::string& id, size_t events_max) {
     HOLDFAST_ASSIGN_OR_RETURN(const std::string with_feedback, feedback_.AtOrBelow(id));
     const HistoryStore::Reading reading{.events_max = kEventsOfOneMax,
                                         .all_outcomes = true,
-                                        .feedback = with_feedback == id || store_.reindexing()};
+                                        .feedback = with_feedback == id || store_.reindexing(),
+                                        .damage = &damage_};
     HOLDFAST_ASSIGN_OR_RETURN(HistoryStore::Message message, store_.ReadMessage(id, reading));
     auto recipients = criteria_.Match(id, message.events);
     if (!recipients) {
       ++misses_;
       return absl::OkStatus();
     }
+    HOLDFAST_RETURN_IF_ERROR(AddRedeliveries(store_, &damage_, message.redeliveries, &*recipients));
     admin::TracedMessage& traced = IsRejection(message.events.front().type())
                                        ? *page_.add_rejections()
                                        : *page_.add_messages();
@@ -56,15 +99,21 @@ class PageBuilder {
   }
 
   bool full() const { return results_ >= criteria_.results_max() || bytes_ > kPageBytesMax; }
-  bool is_scan() const { return misses_ >= kMissesOfAScan; }
+  size_t misses() const { return misses_; }
   admin::TraceResponse Take(const std::string& token) {
     page_.set_next_page_token(token);
+    for (const auto& [path, error] : damage_) {
+      // Without the error's offset, so that all pages have the same warning.
+      page_.add_warnings(format("results may be incomplete: the history file {} {}", MendUtf8(path),
+                                absl::IsDataLoss(error) ? "is damaged" : "cannot be read"));
+    }
     return std::move(page_);
   }
 
  private:
   const HistoryStore& store_;
   const SearchCriteria& criteria_;
+  Damage& damage_;
   IdCursor feedback_;
   admin::TraceResponse page_;
   size_t results_ = 0;
@@ -72,9 +121,12 @@ class PageBuilder {
   size_t misses_ = 0;
 };
 
-// Returns `id` if all cursors have it. Otherwise an older id, above which they have none in common.
-absl::StatusOr<std::string> SkipToCommon(std::vector<IdCursor>& cursors, std::string id) {
-  for (size_t i = 0; cursors.size() > 1 && i < cursors.size() && !id.empty(); ++i) {
+// Returns `id` if all cursors have it and the scan, if any, allows it. Otherwise an older id, above
+// which they have none in common.
+absl::StatusOr<std::string> SkipToCommon(std::vector<IdCursor>& cursors, const TextScan* scan,
+                                         std::string id) {
+  if (scan != nullptr) id = scan->AtOrBelow(id);
+  for (size_t i = 0; i < cursors.size() && !id.empty(); ++i) {
     HOLDFAST_ASSIGN_OR_RETURN(id, cursors[i].AtOrBelow(id));
   }
   return id;
@@ -82,13 +134,32 @@ absl::StatusOr<std::string> SkipToCommon(std::vector<IdCursor>& cursors, std::st
 
 }  // namespace
 
-absl::StatusOr<admin::TraceResponse> StoreSearch::Run(const HistoryStore& store,
-                                                      SearchCriteria criteria,
-                                                      absl::Duration until) {
-  criteria.ResolveAddresses([&](const std::vector<Term>& terms) {
-    return !store.Cursor(terms, criteria.since()).Below("").value_or("").empty();
+TextScan* StoreSearch::ResumeScan(const SearchCriteria& criteria, const Segments& segments) {
+  SearchCriteria::TextFilter filter = criteria.Filter();
+  if (filter.fragments == 0) return nullptr;
+  size_t count = 0;
+  size_t candidates = 0;
+  scans_.remove_if([&](const TextScan& scan) {
+    // A new search tries again what could not be read.
+    if (scan.filter() == filter) return criteria.below().empty() && !scan.damage().empty();
+    candidates += scan.candidates();
+    return ++count >= kKeptScansMax || candidates > 2 * limits_.scan.candidates_max;
   });
-  PageBuilder page(store, criteria);
+  auto scan = std::ranges::find(scans_, filter, &TextScan::filter);
+  if (scan == scans_.end()) scan = scans_.emplace(scan, std::move(filter), limits_.scan);
+  scans_.splice(scans_.begin(), scans_, scan);
+  scan->Resume(segments);
+  return &*scan;
+}
+
+absl::StatusOr<admin::TraceResponse> StoreSearch::Run(const HistoryStore& store,
+                                                      SearchCriteria criteria, absl::Duration until,
+                                                      const std::function<bool()>& interrupted) {
+  Damage damage;
+  criteria.ResolveAddresses([&](const std::vector<Term>& terms) {
+    return !store.Cursor(terms, criteria.since(), &damage).Below("").value_or("").empty();
+  });
+  PageBuilder page(store, criteria, damage);
   if (const std::string& id = criteria.queue_id(); !id.empty()) {
     if (ArrivalOf(id) >= criteria.since() && ArrivalOf(id) < criteria.until()) {
       HOLDFAST_RETURN_IF_ERROR(page.Examine(id, kEventsOfOneMax));
@@ -97,34 +168,36 @@ absl::StatusOr<admin::TraceResponse> StoreSearch::Run(const HistoryStore& store,
   }
   std::vector<IdCursor> cursors;
   for (const std::vector<Term>& terms : criteria.IndexTerms())
-    cursors.push_back(store.Cursor(terms, criteria.since()));
-  bool has_turn = false;
-  const absl::Cleanup end_turn = [&] {
-    if (has_turn) scanning_ = false;
-  };
+    cursors.push_back(store.Cursor(terms, criteria.since(), &damage));
+  // The newest_id() of an older index does not cover all events.
+  const bool may_scan = !store.reindexing();
+  const Segments segments = store.SegmentsSince(criteria.since());
+  std::optional<SearchTurn> turn;
+  TextScan* scan = nullptr;
   std::string examined;
   size_t skips = 0;  // A page token cannot express the last skip, which the next call repeats.
   HOLDFAST_ASSIGN_OR_RETURN(std::string id, cursors.front().Below(criteria.below()));
-  while (!id.empty() && ArrivalOf(id) >= criteria.since()) {
-    if (!examined.empty() && skips % kSkipsAtOnce == 0 && clock_.SinceBoot() >= until)
-      return page.Take(examined);
-    if (page.is_scan() && !has_turn) {
-      has_turn = !scanning_.exchange(true);
-      if (!has_turn) {
-        absl::SleepFor(kScanPause);
-        return page.Take(examined);
-      }
+  const auto has_more = [&] { return !id.empty() && ArrivalOf(id) >= criteria.since(); };
+  for (size_t steps = 0; has_more(); ++steps) {
+    const bool may_end = !examined.empty() && skips % kSkipsAtOnce == 0;
+    if (may_end && (clock_.SinceBoot() >= until || (turn && turn->IsOver(interrupted)))) break;
+    if (!turn && (page.misses() >= limits_.misses_max || steps >= kShortSearchStepsMax)) {
+      turn.emplace(clock_, limits_.turn);
+      if (may_scan) scan = ResumeScan(criteria, segments);
     }
-    HOLDFAST_ASSIGN_OR_RETURN(std::string next, SkipToCommon(cursors, id));
+    HOLDFAST_ASSIGN_OR_RETURN(std::string next, SkipToCommon(cursors, scan, id));
     skips = next == id ? 0 : skips + 1;
     if (next == id) {
-      if (page.full()) return page.Take(examined);
+      if (page.full()) break;
+      const size_t misses = page.misses();
       HOLDFAST_RETURN_IF_ERROR(page.Examine(id, kEventsOfManyMax));
+      if (scan != nullptr && page.misses() > misses) scan->Advance(id, criteria);
       HOLDFAST_ASSIGN_OR_RETURN(next, cursors.front().Below(id));
     }
     examined = std::exchange(id, std::move(next));
   }
-  return page.Take("");
+  if (scan != nullptr) damage.insert(scan->damage().begin(), scan->damage().end());
+  return page.Take(has_more() ? examined : "");
 }
 
 admin::TraceResponse MergePages(std::vector<admin::TraceResponse> pages, size_t results_max) {

@@ -51,7 +51,8 @@ class StoreSearchTest : public testing::Test {
     request.set_page_token(token);
     const auto criteria =
         SearchCriteria::Read(ExpandQuery(request, clock_.Now()).value(), delimiters_);
-    return search_.Run(*store_, criteria.value(), absl::ZeroDuration()).value();
+    return search_.Run(*store_, criteria.value(), absl::ZeroDuration(), [] { return false; })
+        .value();
   }
   std::string Find(const std::string& query) {
     std::string numbers;
@@ -71,6 +72,26 @@ class StoreSearchTest : public testing::Test {
   uint64_t index_ = 0;
   int steps_ = 0;
 };
+
+TEST_F(StoreSearchTest, ShowsLaterRedeliveriesOnTheirOwnRecipient) {
+  Write(1, "accepted", "jnae@c.test", "recipients: 'bob@c.test'");
+  Write(1, "bounced", "bob@c.test", "code: 554 enhanced: '4.7.1' text: '5.7.1 No'");
+  Write(1, "bounced", "jnae@c.test");
+  ASSERT_TRUE(store_->Flush().ok());
+  Write(2, "accepted", "jane@c.test",
+        format("redelivery_of: '{}' redelivered_for: 'jnae@c.test'", Id(1)));
+  Write(2, "bounced", "jane@c.test");
+  Write(3, "accepted", "jane@c.test", format("redelivery_of: '{}'", Id(2)));
+  Write(3, "delivered", "jane@c.test");
+  const admin::TracedMessage found = Step("id:" + Id(1)).messages(0);
+  EXPECT_EQ(found.events_size(), 3);
+  EXPECT_EQ(found.recipients(0).reply(), "554 5.7.1 No");
+  EXPECT_EQ(found.recipients(0).redeliveries_size(), 0);
+  std::string told;
+  for (const auto& one : found.recipients(1).redeliveries())
+    told += format("{} {}; ", one.to(), one.outcome());
+  EXPECT_EQ(told, "jane@c.test bounced; jane@c.test delivered; ");
+}
 
 TEST_F(StoreSearchTest, FindsAliasesAndExtensions) {
   Write(1, "accepted", "jane@c.test", "original_recipients: 'Info@c.test'");

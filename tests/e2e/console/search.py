@@ -120,6 +120,20 @@ def failed_logins(sample):
     expect_equal(wait_until(wrong_key_is_listed, SECONDS, "the API key", 1)[0]["command"], "API-KEY", "the mechanism")
 
 
+def damaged_file(sample):
+    one, two, _ = sample.nodes
+    damaged = offer(one, f"paul@{DOMAIN}", "Subject: Lease first")
+    expect_equal(ids(two, "subject:lease"), [damaged], "before the damage")
+    intact = offer(one, f"paul@{DOMAIN}", "Subject: Lease second")
+    journal = max((two.data / "history").glob("*.journal"))
+    with journal.open("r+b") as file:
+        file.seek(file.read().index(b"Lease first"))
+        file.write(b"X")
+    run = two.cli("trace", "subject:lease")
+    expect(intact in run.stdout and f"{journal.name} is damaged" in run.stderr, run.stdout + run.stderr)
+    expect_equal(ids(one, "subject:lease"), [intact, damaged], "on another node")
+
+
 def main():
     counter = cases.from_arguments(__doc__)
     with sample_cluster.running() as sample:
@@ -127,6 +141,7 @@ def main():
         counter.run("a delivered message is read and sent again by its id", read_and_sent_again, sample)
         counter.run("rejections of all nodes are listed with their replies", rejected_anywhere, sample)
         counter.run("failed logins are listed, and a dead node is named", failed_logins, sample)
+        counter.run("a damaged history file gives a warning and the other results", damaged_file, sample)
     return counter.finish()
 
 
