@@ -3,14 +3,18 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <set>
 
+#include "base/ascii.h"
 #include "base/text.h"
 #include "base/written_text.h"
 #include "node/common/member_settings.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/member_changes.h"
+#include "ops/cli/pages.h"
 #include "ops/cli/setup/grow_plan.h"
 #include "ops/cli/setup/member_options.h"
+#include "proto/hosted.grpc.pb.h"
 #include "proto/members.grpc.pb.h"
 
 namespace holdfast::cli {
@@ -40,14 +44,47 @@ bool SetupMember::Handles(SetupAnswers given) const {
   const std::string all = Remark(given);
   given.trusted.clear();
   given.listen.clear();
-  if (earlier.role != "backup-mx")
-    given.next_hop.clear();  // There it concerns the earlier domains.
+  const std::string& policy = policy_.policy_text();
+  // The first node of a backup MX records a new primary in its files while it can.
+  const bool is_first_backup = earlier.role == "backup-mx";
+  if (!is_first_backup && !given.next_hop.empty() && IsBackupMxPolicy(policy))
+    given.domains.clear();
+  const bool is_marked = policy.find(kAnswerMark) != std::string::npos;
+  if (!is_first_backup || (is_marked && !SetupRelayDomains(policy).empty())) given.next_hop.clear();
   if (node_file_.empty() || Remark(given) != Remark(SetupAnswers())) return false;
   // With the mark, the options that the first node remembers are out of date.
   return has_services() ||
          (all != Remark(given) &&
           (ParseMemberFile(node_file_).value_or(config::NodeConfig()).cluster().join() ||
-           policy_.policy_text().find(kAnswerMark) != std::string::npos));
+           is_marked));
+}
+
+bool SetupMember::ChooseBackupDomains(SetupAnswers& given) {
+  given.next_hop = std::string(Trimmed(given.next_hop));
+  if (given.next_hop.empty() || !IsBackupMxPolicy(policy_.policy_text())) return true;
+  given.postmaster = PostmasterOf(policy_.policy_text());  // The contact of a new domain.
+  for (std::string& domain : given.domains) {
+    if (!session_.Check(ReadDomain(domain))) return false;
+  }
+  if (given.domains.empty()) given.domains = SetupRelayDomains(policy_.policy_text());
+  if (!given.domains.empty()) return true;
+  std::set<std::string> primaries;
+  const auto take = [&](const admin::HostedListResponse& page) {
+    for (const admin::HostedDomainState& one : page.domains()) {
+      if (one.settings().profile() != kSetupProfile) continue;
+      given.domains.push_back(one.settings().domain());
+      primaries.insert(one.settings().primary());
+    }
+  };
+  if (!ForEachPage(session_, &admin::Hosted::Stub::HostedList, admin::HostedListRequest(),
+                   TimeLimit::kAllPages, take))
+    return false;
+  // Domains with different primaries may belong to different customers.
+  if (primaries.size() == 1) return true;
+  session_.Fail(
+      "nothing was changed, because the hosted domains have no common primary. Name those for "
+      "--next-hop with --domain; see `holdfast hosted list`");
+  return false;
 }
 
 MemberStep SetupMember::StepTo(const std::string& node_file) const {
@@ -66,6 +103,7 @@ bool SetupMember::Change(SetupAnswers given, SetupServices& services) {
   const auto accept = [this](const absl::Status& status) {
     return status.ok() || session_.Check(Annotate(status, "nothing was changed"));
   };
+  if (!ChooseBackupDomains(given)) return false;
   given.return_domain = services.options().return_domain;
   given.ipv6 = !services.options().empty() && HasIpv6();
   SetupAnswers earlier;
@@ -89,10 +127,11 @@ bool SetupMember::Change(SetupAnswers given, SetupServices& services) {
   if (restarts && !steps_.dry_run() &&
       !(accept(lease.Acquire().status()) && accept(CheckMemberPlan(session_, plan))))
     return false;
+  if (!given.domains.empty() && !AddBackupDomains(steps_, given, given)) return false;
   if (*policy != policy_.policy_text()) {
     if (!ApplySetupPolicy(steps_, policy_, *policy, "policy")) return false;
     if (!steps_.dry_run()) NoteRemovedSettings(session_, policy_.policy_text(), *policy);
-  } else if (!restarts) {
+  } else if (!restarts && given.domains.empty()) {
     steps_.Say("Settings", "those from the cluster are kept");
   }
   if (!restarts) return true;

@@ -1,6 +1,6 @@
 // ops/cli/setup_member.h
-// `holdfast setup` on a node that has its settings from the cluster: the options change the policy
-// and this member's services, and no file.
+// `holdfast setup` on a node that has its settings from the cluster: the options change the policy,
+// the primary of hosted domains and this member's services, and no file.
 // Threads: one. Lifetime: `steps` outlives it.
 // Errors:  false means that the session has printed one.
 #pragma once
@@ -30,6 +30,8 @@ class SetupMember {
   bool Change(SetupAnswers given, SetupServices& services);
 
  private:
+  // On a backup MX, sets the domains that `given.next_hop` is for.
+  bool ChooseBackupDomains(SetupAnswers& given);
   MemberStep StepTo(const std::string& node_file) const;
 
   Steps& steps_;

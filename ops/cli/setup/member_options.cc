@@ -31,11 +31,36 @@ AnswerLines TrustLines(const Networks& networks) {
   return lines;
 }
 
-std::string DefaultRouteLine(const std::string& hop) {
-  return format(R"(routes {{ destination: "*" next_hop: "{}" }})", absl::CEscape(hop));
+std::string AnswerRouteLine(const std::string& destination, const std::string& hop) {
+  return format(R"(routes {{ destination: "{}" next_hop: "{}" }})", absl::CEscape(destination),
+                absl::CEscape(hop));
+}
+
+std::string RelayDomainLine(const config::RelayDomain& one) {
+  return format(R"(relay_domains {{ domain: "{}" }})", one.domain());
+}
+
+absl::StatusOr<config::Policy> ParseAnswerPolicy(const std::string& policy) {
+  config::Policy parsed;
+  if (google::protobuf::TextFormat::ParseFromString(ReadWrittenText(policy).text, &parsed))
+    return parsed;
+  return absl::FailedPreconditionError("the policy has a syntax error");
 }
 
 std::string MarkedAnswer(const std::string& line) { return format("{}{}", line, kAnswerMark); }
+
+// The checksum of a generated policy shows who wrote its lines only until the first change.
+std::string WithAnswersMarked(const std::string& policy, const config::Policy& parsed) {
+  std::string text = policy.ends_with('\n') ? policy : policy + '\n';
+  if (!IsUntouched(SplitPolicy(policy).rest)) return text;
+  AnswerLines lines = TrustLines(parsed.trusted_networks());
+  for (const config::Route& one : parsed.routes())
+    lines.insert(AnswerRouteLine(one.destination(), one.next_hop()));
+  for (const config::RelayDomain& one : parsed.relay_domains()) lines.insert(RelayDomainLine(one));
+  for (const std::string& line : lines)
+    absl::StrReplaceAll({{line + '\n', MarkedAnswer(line)}}, &text);
+  return text;
+}
 
 absl::Status ReplaceAnswerLines(const AnswerLines& present, const AnswerLines& wanted,
                                 std::string& text) {
@@ -60,39 +85,59 @@ bool IsMovableListener(const config::Listener& one) {
 
 }  // namespace
 
+std::vector<std::string> SetupRelayDomains(const std::string& policy) {
+  const config::Policy parsed = ParseAnswerPolicy(policy).value_or(config::Policy());
+  const std::string text = WithAnswersMarked(policy, parsed);
+  std::vector<std::string> domains;
+  for (const config::RelayDomain& one : parsed.relay_domains()) {
+    if (text.find(MarkedAnswer(RelayDomainLine(one))) != std::string::npos)
+      domains.push_back(one.domain());
+  }
+  return domains;
+}
+
+bool IsBackupMxPolicy(const std::string& policy) {
+  const config::Policy parsed = ParseAnswerPolicy(policy).value_or(config::Policy());
+  // A smarthost may host domains too.
+  const std::string text = WithAnswersMarked(policy, parsed);
+  for (const config::Route& one : parsed.routes()) {
+    if (text.find(MarkedAnswer(AnswerRouteLine("*", one.next_hop()))) != std::string::npos)
+      return false;
+  }
+  return !SetupRelayDomains(policy).empty() ||
+         std::ranges::any_of(parsed.domain_profiles(),
+                             [](const auto& one) { return one.name() == kSetupProfile; });
+}
+
 absl::StatusOr<std::string> PolicyWithAnswers(const std::string& policy, SetupAnswers given) {
   for (std::string& network : given.trusted) HOLDFAST_RETURN_IF_ERROR(ReadNetwork(network));
   given.next_hop = std::string(Trimmed(given.next_hop));
-  config::Policy parsed;
-  if (!google::protobuf::TextFormat::ParseFromString(ReadWrittenText(policy).text, &parsed))
-    return absl::FailedPreconditionError("the policy has a syntax error");
+  HOLDFAST_ASSIGN_OR_RETURN(const config::Policy parsed, ParseAnswerPolicy(policy));
   const AnswerLines networks = TrustLines(parsed.trusted_networks());
-  AnswerLines routes;
-  for (const config::Route& one : parsed.routes()) {
-    if (one.destination() == "*" && one.sender().empty())
-      routes.insert(DefaultRouteLine(one.next_hop()));
-  }
-  std::string text = policy.ends_with('\n') ? policy : policy + '\n';
-  if (IsUntouched(SplitPolicy(policy).rest)) {
-    for (const AnswerLines& lines : {networks, routes}) {
-      for (const std::string& line : lines)
-        absl::StrReplaceAll({{line + '\n', MarkedAnswer(line)}}, &text);
-    }
-  }
+  std::string text = WithAnswersMarked(policy, parsed);
   if (!given.trusted.empty() && parsed.trusted_networks().empty())
     text += "trusted_networks: \"127.0.0.0/8\"\ntrusted_networks: \"::1\"\n";  // The default.
   const std::string unchanged = text;
   if (!given.trusted.empty()) {
     HOLDFAST_RETURN_IF_ERROR(ReplaceAnswerLines(networks, TrustLines(given.trusted), text));
   }
-  if (!given.next_hop.empty()) {
-    if (routes.empty() && !(parsed.domain_profiles().empty() && parsed.relay_domains().empty())) {
+  const bool is_default = given.domains.empty();
+  for (const std::string& destination :
+       is_default ? std::vector<std::string>{"*"} : given.domains) {
+    if (given.next_hop.empty() || !(is_default || HasRelayDomain(policy, destination))) continue;
+    AnswerLines routes;
+    for (const config::Route& one : parsed.routes()) {
+      if (one.destination() == destination && one.sender().empty())
+        routes.insert(AnswerRouteLine(destination, one.next_hop()));
+    }
+    if (is_default && routes.empty() &&
+        !(parsed.domain_profiles().empty() && parsed.relay_domains().empty())) {
       return absl::FailedPreconditionError(
           "--next-hop: each domain of a backup MX has its own primary; see `holdfast hosted "
           "--help`, or use `holdfast policy edit`");
     }
     HOLDFAST_RETURN_IF_ERROR(
-        ReplaceAnswerLines(routes, {DefaultRouteLine(PrimaryOf(given, ""))}, text));
+        ReplaceAnswerLines(routes, {AnswerRouteLine(destination, PrimaryOf(given, ""))}, text));
   }
   return text == unchanged ? policy : text;
 }

@@ -7,6 +7,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 #include "ops/cli/setup/setup_answers.h"
@@ -16,8 +17,14 @@ namespace holdfast::cli {
 // Ends the lines of a policy that PolicyWithAnswers() has written.
 inline constexpr std::string_view kAnswerMark = "  # Set by `holdfast setup`.\n";
 
-// Replaces the trusted networks, except loopback, and the default route, if `given` has them. Only
-// lines that `setup` has written are removed. Returns `policy` itself if it has these settings.
+// The relay_domains that `setup` has written into `policy`.
+std::vector<std::string> SetupRelayDomains(const std::string& policy);
+// Whether `policy` has those, or the domain profile that `setup` writes for a backup MX.
+bool IsBackupMxPolicy(const std::string& policy);
+
+// Replaces the trusted networks, except loopback, and the default route, if `given` has them. With
+// `given.domains`, the next hop is instead for those of them that are relay_domains. Only lines
+// that `setup` has written are removed. Returns `policy` itself if it has these settings.
 absl::StatusOr<std::string> PolicyWithAnswers(const std::string& policy, SetupAnswers given);
 
 // Moves the first MX listener to `given.listen`. Without that, trusted networks and a return domain

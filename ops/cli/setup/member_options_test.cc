@@ -39,6 +39,26 @@ TEST(MemberOptionsTest, EditsAndDefaultsAreKept) {
   EXPECT_FALSE(PolicyWithAnswers("", GivenAnswers("0.0.0.0/1")).ok());
 }
 
+TEST(MemberOptionsTest, TheRelayDomainsOfABackupMxGetTheNextHop) {
+  SetupAnswers given = GivenAnswers("", "a.test");
+  EXPECT_FALSE(IsBackupMxPolicy(Signed(PolicyText(given))));
+  given.role = "backup-mx";
+  given.domains = {"one.test", "two.test"};
+  const std::string hosted = Signed(PolicyText(given));
+  EXPECT_TRUE(IsBackupMxPolicy(hosted));
+  EXPECT_EQ(PolicyWithAnswers(hosted, given).value(), hosted);
+  given.hosted_domains = false;
+  std::string policy = Signed(PolicyText(given));
+  for (const char* const hop : {"b.test", "c.test"}) {
+    EXPECT_TRUE(IsBackupMxPolicy(policy));
+    EXPECT_EQ(SetupRelayDomains(policy), given.domains);
+    const std::string old = given.next_hop;
+    given.next_hop = hop;
+    policy = PolicyWithAnswers(policy, given).value() + "relay_domains { domain: \"edit.test\" }\n";
+    EXPECT_THAT(policy, AllOf(HasSubstr(hop), Not(HasSubstr(old)), Not(HasSubstr("*"))));
+  }
+}
+
 TEST(MemberOptionsTest, ATrustedListenerNeverBecomesPublic) {
   SetupAnswers given = GivenAnswers("10.1.0.0/16");
   const std::string file = "listeners { address: '127.0.0.1:25' roles: [MX, TRUSTED] }";
