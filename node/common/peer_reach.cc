@@ -73,7 +73,8 @@ absl::Status AwaitPeerConnection(uint16_t port, int seconds) {
   std::vector<pollfd> sockets;
   for (const char* const host : {"0.0.0.0", "[::]"}) {
     const AddressInfo own = LookUpPeer(format("{}:{}", host, port)).value_or(nullptr);
-    const int listener = own ? socket(own->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0) : -1;
+    const int listener =
+        own ? socket(own->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0) : -1;
     if (listener < 0) continue;
     const int on = 1;
     setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
@@ -86,7 +87,11 @@ absl::Status AwaitPeerConnection(uint16_t port, int seconds) {
   }
   if (sockets.empty()) return absl::UnavailableError(format("cannot listen on port {}", port));
   const bool arrived = poll(sockets.data(), sockets.size(), seconds * 1000) > 0;
-  for (const pollfd& one : sockets) close(one.fd);
+  for (const pollfd& one : sockets) {
+    // A connection that is not accepted is reset, which the peer's connect() may report.
+    if (const int peer = accept4(one.fd, nullptr, nullptr, SOCK_CLOEXEC); peer >= 0) close(peer);
+    close(one.fd);
+  }
   if (arrived) return absl::OkStatus();
   return absl::DeadlineExceededError(format("no connection to port {} arrived", port));
 }

@@ -377,16 +377,18 @@ class Growth {
     std::vector<NewNode> running = members_;
     std::erase_if(running,
                   [this](const NewNode& one) { return MemberOf(one).state() == admin::SILENT; });
-    bool usable = true;
+    std::vector<NewNode> unannounced;
     for (const NewNode& one : fresh_) {
       if (HasJoined(one)) continue;
       const SshHost host{request_.ssh, one.host};
       if (!InstallOnMachine(session_, host, one.node_id, package_)) return false;
-      if (IsAnnounced(one) || !CanCheck()) continue;
-      usable &=
-          CheckPortsOf(session_, host, one,
-                       NodeFileLike(files_.node_file, one, running, files_.directory).value_or(""));
+      if (!IsAnnounced(one)) unannounced.push_back(one);
     }
+    const auto node_file = [this](const NewNode& one, const std::vector<NewNode>& peers) {
+      return NodeFileLike(files_.node_file, one, peers, files_.directory).value_or("");
+    };
+    const bool usable =
+        !CanCheck() || CheckPortsOverSsh(session_, request_.ssh, unannounced, running, node_file);
     session_.AllowSeconds(timeout_seconds_);
     if (!usable) session_.Fail("no node was added; correct that, and run this command again");
     return usable;

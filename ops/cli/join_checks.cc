@@ -1,14 +1,18 @@
 #include "ops/cli/join_checks.h"
 
+#include <algorithm>
+#include <cstdlib>
 #include <future>
+#include <thread>
 
 #include "base/text.h"
+#include "node/common/cluster_health.h"
 #include "node/common/peer_reach.h"
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
+#include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/setup/bundle.h"
-#include "ops/cli/setup_steps.h"
 #include "proto/members.grpc.pb.h"
 #include "raft/transport/peer_address.h"
 
@@ -17,46 +21,121 @@ namespace {
 
 constexpr std::chrono::milliseconds kJoinProbePause(300);
 constexpr double kJoinCheckSeconds = 60;
-constexpr const char* kCheckScript =
-    "case $(holdfast setup --help) in *--dry-run*) holdfast setup --bundle - --dry-run --wait 15 "
-    ">&2;; *) cat >/dev/null;; esac";
+// The members keep connecting to a node that was announced.
+constexpr int kMemberConnectSeconds = 10;
 
-// CheckListenAddresses() stops at the first address that fails.
+// Prints nothing if the program is too old.
+constexpr const char* kCheckScript = R"sh(
+case $(holdfast setup --help) in
+  *--dry-run*) holdfast setup --bundle - --dry-run --wait 15 >&2; echo checked;;
+  *) cat >/dev/null;;
+esac)sh";
+// Listens in the background, because two ssh clients could not prompt at the same time.
+constexpr const char* kListenScript = R"sh(
+bundle=$(cat)
+exec >/dev/null 2>&1
+printf %s "$bundle" | nohup holdfast setup --bundle - --dry-run --wait 120 &)sh";
+// The listener may still be starting.
+constexpr const char* kConnectScript = R"sh(
+bundle=$(cat)
+connect() { printf %s "$bundle" | holdfast setup --bundle - --dry-run; }
+connect 2>/dev/null || { sleep 2; connect; })sh";
+
+node::ConfigResult<node::NodeSettings> BundledSettings(const admin::Bundle& bundle) {
+  // The node file is the last file.
+  return node::ReadNodeConfig(bundle.files().rbegin()->text(), {.check_files = false});
+}
+
 std::vector<std::string> PortProblems(const node::NodeSettings& settings) {
   std::vector<std::string> problems;
   for (const node::ListenAddress& one : node::ListenAddressesOf(settings)) {
-    node::NodeSettings single;
-    single.listeners.clear();
-    single.http_address.reset();
-    single.acme_addresses = {one.address};
-    const std::string text(Message(node::CheckListenAddresses(single, /*running=*/nullptr)));
-    if (!text.empty()) problems.push_back(one.setting + text.substr(text.find(':')));
+    const absl::Status status = node::CheckListenAddress(one, /*running=*/nullptr);
+    if (!status.ok()) problems.emplace_back(Message(status));
   }
   if (!problems.empty()) {
     problems.push_back(
-        format("free these ports, or name others with listen=, acme=, api= or console=, as in "
+        format("free these ports, or give `cluster grow` or `replace` others with listen=, "
+               "acme=, api= or console=, as in "
                "--new-node {},acme=127.0.0.1:8080",
                settings.hostname));
   }
   return problems;
 }
 
-void AddPeerProblems(const node::ClusterSettings& cluster, int wait_seconds,
-                     std::vector<std::string>& problems) {
+struct MachineCheck {
+  std::vector<std::string> problems;
+  bool can_become_ready = true;
+};
+
+MachineCheck CheckThisMachine(const node::NodeSettings& settings, int wait_seconds) {
+  MachineCheck check{PortProblems(settings)};
+  check.can_become_ready = check.problems.empty();
+  if (!settings.cluster) return check;
+  const node::ClusterSettings& cluster = *settings.cluster;
+  const absl::Status inbound = wait_seconds == 0
+                                   ? absl::OkStatus()
+                                   : node::AwaitPeerConnection(cluster.address.port, wait_seconds);
+  if (!inbound.ok()) {
+    check.problems.push_back(
+        format("{}; open that port to the other nodes, or name a private address with peer=",
+               Message(inbound)));
+  }
+  bool reaches_any = cluster.peers.empty();
   for (const node::PeerSettings& peer : cluster.peers) {
     const std::string address = raft::HostAndPort{peer.host, peer.port}.ToString();
     const absl::Status status = node::ConnectToPeer(address).status();
+    reaches_any |= status.ok();
     if (status.ok()) continue;
-    problems.push_back(format("cannot connect to node {} at {}: {}; open that port in the firewall",
-                              peer.node_id.value(), address, Message(status)));
+    check.problems.push_back(
+        format("cannot connect to node {} at {}: {}; open that port in the firewall",
+               peer.node_id.value(), address, Message(status)));
   }
-  if (wait_seconds == 0) return;
-  if (const absl::Status status = node::AwaitPeerConnection(cluster.address.port, wait_seconds);
-      !status.ok()) {
-    problems.push_back(
-        format("{}; open that port to the other nodes, or name a private address with peer=",
-               Message(status)));
+  // `setup` does not wait for a store-only node to reach the cluster.
+  check.can_become_ready &= reaches_any || settings.store_only;
+  return check;
+}
+
+void ReportMachineCheck(Steps& steps, const std::string& host, const MachineCheck& check,
+                        bool fails) {
+  if (check.problems.empty())
+    steps.Say("Ports", format("those of {} are free, and it reaches its peers", host));
+  for (const std::string& one : check.problems) {
+    if (fails) steps.session().Fail(format("{}: {}", host, one));
+    if (!fails || steps.session().json()) steps.Say("Ports", one, /*ok=*/false);
   }
+}
+
+// Without keys, because the machine may never join.
+std::string TrialBundle(const NewNode& node, const std::string& node_file) {
+  admin::Bundle bundle;
+  bundle.set_node_id(node.node_id);
+  bundle.set_directory("/");
+  admin::BundledFile& file = *bundle.add_files();
+  file.set_name("node.textproto");
+  file.set_text(node_file);
+  return BundleText(bundle);
+}
+
+// Ends the wait of a check on that machine. Only the machine knows whether it was the one that got
+// the connection.
+void ConnectFromMember(Session session, const NewNode& node) {
+  admin::JoinCheckRequest request;
+  request.set_peer_address(node.address());
+  admin::JoinCheckResponse response;
+  session.AllowSeconds(kJoinCheckSeconds);
+  (void)session.Ask(&admin::Members::Stub::JoinCheck, request, &response);
+}
+
+// The output of kCheckScript.
+absl::StatusOr<std::string> CheckWithMembers(const Session& session, const SshOptions& ssh,
+                                             const NewNode& node, const std::string& bundle) {
+  ConnectFromMember(session, node);  // An interrupted run may have left a listener.
+  auto output = std::async(std::launch::async, [&] {
+    return SshHost{ssh, node.host}.Run("use the ports", kCheckScript, bundle);
+  });
+  while (output.wait_for(kJoinProbePause) == std::future_status::timeout)
+    ConnectFromMember(session, node);
+  return output.get();
 }
 
 }  // namespace
@@ -66,42 +145,78 @@ void CheckBundleHere(Session& session, const std::string& path, int wait_seconds
   if (!session.ReadFile(path, &text)) return;
   const absl::StatusOr<admin::Bundle> bundle = ReadBundle(text);
   if (!session.Check(bundle.status())) return;
-  // The node file is the last file.
-  const auto read = node::ReadNodeConfig(bundle->files().rbegin()->text(), {.check_files = false});
+  const auto read = BundledSettings(*bundle);
   if (!read.ok())
     return session.Fail("the node file would be invalid: " + read.problems.front().text);
-  std::vector<std::string> problems = PortProblems(read.settings);
-  if (read.settings.cluster) AddPeerProblems(*read.settings.cluster, wait_seconds, problems);
-  for (const std::string& one : problems)
-    session.Fail(format("{}: {}", read.settings.hostname, one));
   Steps steps(session);
-  if (problems.empty())
-    steps.Say("Ports",
-              format("those of {} are free, and it reaches its peers", read.settings.hostname));
+  ReportMachineCheck(steps, read.settings.hostname, CheckThisMachine(read.settings, wait_seconds),
+                     /*fails=*/true);
   steps.End();
 }
 
-bool CheckPortsOf(Session& session, const SshHost& host, const NewNode& node,
-                  const std::string& node_file) {
-  admin::Bundle bundle;  // Without keys, because the machine may never join.
-  bundle.set_node_id(node.node_id);
-  bundle.set_directory("/");
-  admin::BundledFile& file = *bundle.add_files();
-  file.set_name("node.textproto");
-  file.set_text(node_file);
-  auto checked = std::async(std::launch::async, [&] {
-    return host.Run("use the ports", kCheckScript, BundleText(bundle)).status();
-  });
-  admin::JoinCheckRequest request;
-  request.set_peer_address(node.address());
-  Session prober = session;
-  while (checked.wait_for(kJoinProbePause) == std::future_status::timeout) {
-    admin::JoinCheckResponse response;
-    prober.AllowSeconds(kJoinCheckSeconds);
-    // Only the machine knows whether it was the one that got the connection.
-    (void)prober.Ask(&admin::Members::Stub::JoinCheck, request, &response);
+bool CheckBeforeUnpacking(Steps& steps, const admin::Bundle& bundle, const std::string& config) {
+  const auto read = BundledSettings(bundle);
+  // An invalid node file is reported when it has been written and can be corrected.
+  if (!read.ok() || std::getenv(kJoinCheckedVariable) != nullptr) return true;
+  const bool starts = CanStartNode(config);
+  const MachineCheck check = CheckThisMachine(read.settings, starts ? kMemberConnectSeconds : 0);
+  const bool fails = starts && !check.can_become_ready;
+  ReportMachineCheck(steps, read.settings.hostname, check, fails);
+  Session& session = steps.session();
+  if (fails) session.Fail("nothing was changed; correct that, and run this command again");
+  session.AllowSeconds(session.options().timeout_seconds);  // The checks do not count.
+  return !fails;
+}
+
+void CheckAfterJoining(Steps& steps) {
+  if (std::getenv(kJoinCheckedVariable) != nullptr) return;
+  Session brief = steps.session();
+  brief.AllowSeconds(kJoinCheckSeconds);
+  for (; !brief.TimeIsUp() && !steps.session().TimeIsUp();
+       std::this_thread::sleep_for(kJoinProbePause)) {
+    admin::ClusterStatusResponse cluster;
+    if (!brief.Ask(&admin::Admin::Stub::ClusterStatus, {}, &cluster).ok()) continue;
+    const auto& all = cluster.nodes();
+    const auto own = std::ranges::find(all, cluster.node_id(), &admin::ClusterNode::node_id);
+    // Until it has applied its own start, the node may not know of earlier ones.
+    if (own == all.end() || own->awaited()) continue;
+    for (const admin::ClusterNode& one : all) {
+      if (!one.awaited() || one.has_heard_ms_ago()) continue;
+      return steps.Say("Next", format("set up node {} ({}); the last node runs `holdfast doctor`",
+                                      one.node_id(), one.address()));
+    }
+    if (node::HasCaughtUp(cluster, own->node_id()) &&
+        std::ranges::count(all, own->replaces_node_id(), &admin::ClusterNode::node_id) == 0)
+      break;
   }
-  return session.Check(checked.get());
+  PrintDoctorProblems(steps.session());
+}
+
+bool CheckPortsOverSsh(Session& session, const SshOptions& ssh, const std::vector<NewNode>& nodes,
+                       const std::vector<NewNode>& members, const NodeFileWithPeers& node_file) {
+  const auto bundle = [&node_file](const NewNode& one, const std::vector<NewNode>& peers) {
+    return TrialBundle(one, node_file(one, peers));
+  };
+  bool usable = true;
+  std::vector<NewNode> passed;
+  for (const NewNode& one : nodes) {
+    const auto output = CheckWithMembers(session, ssh, one, bundle(one, members));
+    usable &= session.Check(output.status());
+    if (!output.value_or("").empty()) passed.push_back(one);
+  }
+  for (const NewNode& to : passed) {
+    for (const NewNode& from : passed) {
+      if (from.node_id == to.node_id) continue;
+      auto run =
+          SshHost{ssh, to.host}.Run("listen on the peer port", kListenScript, bundle(to, members));
+      if (run.ok())
+        run = SshHost{ssh, from.host}.Run("connect to " + to.address(), kConnectScript,
+                                          bundle(from, {to}));
+      usable &= session.Check(run.status());
+      ConnectFromMember(session, to);
+    }
+  }
+  return usable;
 }
 
 void WarnOfSpf(Session& session, const std::vector<NewNode>& nodes) {

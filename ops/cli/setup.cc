@@ -167,11 +167,14 @@ class Setup {
     }
     if (!request_.bundle.empty()) {
       steps_.Say("Cluster", "`holdfast cluster status` shows the progress");
-      if (request_.bundle == "-") return;
-      return steps_.Say(
-          "Bundle",
-          format("delete it here and where it was created, because it contains private keys: rm {}",
-                 request_.bundle));
+      if (request_.bundle != "-") {
+        steps_.Say(
+            "Bundle",
+            format(
+                "delete it here and where it was created, because it contains private keys: rm {}",
+                request_.bundle));
+      }
+      return CheckAfterJoining(steps_);
     }
     const bool regenerated = was_running && node_.differs && !node_.edited();
     const ServiceOptions& services = services_.options();
@@ -207,6 +210,8 @@ class Setup {
                      : kAgain,
                  /*ok=*/false);
     }
+    if (!request_.bundle.empty())
+      steps_.Say("Next", "when all new nodes run, `holdfast doctor` checks the cluster");
     if (!restore_.empty()) steps_.Say("Restore", kAgain, /*ok=*/false);
     if (!services_.options().empty()) steps_.Say("Services", kAgain, /*ok=*/false);
     if (PolicyFileChanged()) {
@@ -457,7 +462,10 @@ class Setup {
                                Shown(directory));
     }
     if (!session_.Check(CheckMayWrite(directory))) return false;
-    if (!FileExists(request_.config())) steps_.MarkChanged();
+    if (!FileExists(request_.config())) {
+      if (!CheckBeforeUnpacking(steps_, *bundle, request_.config())) return false;
+      steps_.MarkChanged();
+    }
     if (!session_.Check(MakeNodeDirectory(directory)) || !session_.Check(UnpackBundle(*bundle))) {
       return false;
     }

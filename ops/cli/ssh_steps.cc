@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "node/common/cluster_health.h"
 #include "node/common/new_file.h"
+#include "ops/cli/join_checks.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/bundle.h"
 
@@ -87,9 +88,9 @@ bool InstallOnMachine(Session& session, const SshHost& host, uint64_t node_id,
 bool SetUpMachine(Session& session, const SshHost& host, const admin::Bundle& bundle) {
   SayProgress(session,
               format("node {}: running `holdfast setup` on {}", bundle.node_id(), host.name));
-  return session.Check(
-      host.Run("set up the node", "holdfast setup --bundle - --yes >&2", BundleText(bundle))
-          .status());
+  const std::string script =
+      format("{}=1 holdfast setup --bundle - --yes >&2", kJoinCheckedVariable);
+  return session.Check(host.Run("set up the node", script, BundleText(bundle)).status());
 }
 
 bool AwaitVoters(Session& session, const std::vector<NewNode>& nodes, uint64_t replaced) {

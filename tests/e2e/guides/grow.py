@@ -209,6 +209,8 @@ class Growth:
         wait_until(lambda: self.voters() == {1}, SECONDS, lambda: f"one votes: {self.status()['groups'][:2]}")
         said = self.place.machine("relay1").run("holdfast cluster status").stdout
         expect("single node" in said and "node 2 is a learner" in said, said)
+        again = self.say("relay2", 0)
+        expect("set up node 3" in again and "inconclusive" not in again, again)
         return said.splitlines()[1]
 
     def together_they_vote(self) -> str:
@@ -220,6 +222,8 @@ class Growth:
         relay3 = self.place.machine("relay3")
         wait_until(lambda: "tolerates the failure of 1 of 3 nodes" in relay3.run("holdfast cluster status").stdout,
                    SECONDS, lambda: relay3.run("holdfast cluster status").stdout)
+        again = self.say("relay3", 0)
+        expect("inconclusive" in again, f"the last node runs doctor: {again}")
         return relay3.run("holdfast cluster status").stdout.splitlines()[1]
 
     def nothing_was_lost_or_refused(self) -> str:
@@ -269,7 +273,8 @@ class Growth:
         for part in ("etc", "lib"):
             tools.must("find", str(relay1.folder / part), "-mindepth", "1", "-delete")
         shutil.move(relay2.folder / "node4.bundle", relay1.folder)
-        must(relay1, "holdfast setup --bundle node4.bundle")
+        said = must(relay1, "holdfast setup --bundle node4.bundle")
+        expect("it reaches its peers" in said, said)
         relay1.start()
         wait_until(relay1.ready, SECONDS, relay1.log)
 

@@ -76,6 +76,10 @@ def grow_checks_all_machines_first(site: Site) -> None:
     for text in (f"cannot connect to node 1 at {host(1)}:7026", "no connection to port 7026 arrived",
                  "listeners: cannot listen on 127.0.0.1:22", "acme_addresses: cannot listen"):
         expect(text in output, output)
+    with blocked(site, 3, "to 10.231.0.2 ipproto tcp dport 7026"):
+        output = site.run(grow(site, "peer=10.231.0.3"), 1, code=1, says=f"{host(3)}: cannot connect to node 2")
+    expect("cannot connect to node 3" not in output, output)
+    expect_equal(listening(site, 7026), [1], "listeners")
     expect(host(2) not in site.run("holdfast cluster status", 1), "a node was announced")
 
 
@@ -87,7 +91,7 @@ def the_installation_can_be_repeated(site: Site) -> None:
              (grow(site, "peer=10.231.0.3,source=192.0.2.3,listen=127.0.0.1:2503"), 1, "ip4:192.0.2.3"),
              (f"holdfast context add prod --ssh --host {host(1)} --ca ca --if-missing", 0, f"{host(3)}:7027")]
     output = "".join(site.run(command, on, says=says) for command, on, says in steps)
-    expect("warning: SPF of shop.example.com" in output and "inconclusive" in output, output)
+    expect("warning: SPF of shop.example.com" in output and output.count("inconclusive") == 1, output)
     for command, on, _ in steps:
         site.run(command, on, says="nothing was changed")
     site.run("holdfast context use prod")
@@ -111,6 +115,29 @@ def setup_works_on_any_member(site: Site) -> None:
     expect_equal([listening(site, port) for port in (25, 2503, 7443)], [[], [3], [3]], "listeners")
     policy = site.run("holdfast policy show", 3)
     expect("10.9.0.0/16" in policy and "10.8." not in policy and "[127.0.0.1]:9" in policy, policy)
+
+
+def any_member_moves_the_primary_of_a_backup_mx(site: Site) -> None:
+    def primaries() -> list[str]:
+        return [one["settings"]["primary"]
+                for one in json.loads(site.run("holdfast hosted list -o json", 3))["domains"]]
+    site.run("""echo 'postmaster_address: "ops@example.com" domain_profiles { name: "backup" }' |
+                holdfast policy apply -""", 3)
+    move = "holdfast setup --yes --next-hop 127.0.0.1"
+    site.run(f"{move}:10 --domain a.test,b.test && {move}:11 && {move}:12 --dry-run", 3, says="would send mail")
+    expect_equal(primaries(), ["[127.0.0.1]:11"] * 2, "primaries")
+    site.run(f"{move}:12 --domain B.test && {move}:13", 3, code=1, says="no common primary")
+    expect_equal(primaries(), ["[127.0.0.1]:11", "[127.0.0.1]:12"], "primaries")
+
+
+def a_wiped_node_regains_its_services(site: Site) -> None:
+    expect("7443" not in (site.folders[3] / "etc/node.textproto").read_text(), "the node file has the console")
+    site.run("kill $(cat /run/pid) && flock /run/service find /var/lib/holdfast -mindepth 1 -delete", 3)
+    expect_equal(listening(site, 7443), [], "consoles")
+    site.run("systemctl start", 3)
+    wait_until(lambda: listening(site, 7443) == [3]
+               and "tolerates the failure of 1 of 3" in site.run("holdfast cluster status", 3, None),
+               SECONDS, lambda: site.log(3)[-3000:], poll=0.5)
 
 
 def only_addresses_change(site: Site) -> None:
@@ -173,15 +200,33 @@ def a_node_starts_without_dns(site: Site) -> None:
                    SECONDS, "a commit", poll=0.5)
 
 
+def a_bundle_is_checked_first_and_ends_with_doctor(site: Site) -> None:
+    HOSTS.write_text(HOSTS.read_text().replace("other.test", "new.test"))
+    replace = f"holdfast cluster replace --node 4 --ca ca --new-node {host(3)},listen=127.0.0.1"
+    setup = f"holdfast setup --bundle {site.home}/node5.bundle"
+    site.run(f"apt-get install {shlex.quote(str(site.package))}", 3)
+    site.run(f"{replace}:22")
+    site.run(setup, 3, code=1, says="listeners: cannot listen on 127.0.0.1:22")
+    site.run(f"rm node5.bundle && {replace}:2505")
+    with blocked(site, 3, "ipproto tcp dport 7026"):
+        site.run(setup, 3, code=1, says="cannot connect to node 1")
+    expect_equal(list((site.folders[3] / "etc").iterdir()), [], "files")
+    output = site.run(setup, 3, says="inconclusive")
+    expect("it reaches its peers" in output and "node 4" not in output, output)
+    expect_equal(listening(site, 2505), [3], "listeners")
+
+
 def main() -> int:
     netns.require()
     counter = cases.Cases()
     with contextlib.ExitStack() as stack:
         site = Site(stack)
         for case in (a_single_node_moves_its_port, grow_checks_all_machines_first, the_installation_can_be_repeated,
-                     setup_works_on_any_member, only_addresses_change,
+                     setup_works_on_any_member, any_member_moves_the_primary_of_a_backup_mx,
+                     a_wiped_node_regains_its_services, only_addresses_change,
                      a_failed_start_is_reverted_and_stops_the_run, a_node_is_renamed,
-                     a_replacement_has_the_ports_and_addresses, a_node_starts_without_dns):
+                     a_replacement_has_the_ports_and_addresses, a_node_starts_without_dns,
+                     a_bundle_is_checked_first_and_ends_with_doctor):
             if not counter.run(case.__name__.replace("_", " "), case, site):  # Each needs those before it.
                 print(*(site.log(number)[-1500:] for number in site.folders), sep="\n---\n")
                 break

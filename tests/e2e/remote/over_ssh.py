@@ -28,7 +28,9 @@ admin {{ threads_max: 8 }} storage {{ disk_reserve_bytes: 16777216 }}
 overload {{ event_loop_lag_max: "0s" sync_latency_max: "0s" cpu_wait_percent_max: 0 }}
 """
 # Kills its caller twice at each step that sends data: when part of that has arrived, and after the step.
-KILLING_SSH = """#!/bin/sh
+# Of the checks between new nodes, one listener suffices.
+KILLING_SSH = f"""#!/bin/sh
+case "$*" in *connect\\(*|*{host(3)}*nohup*) exec ssh "$@";; esac
 case "$*" in *bytes=*|*--bundle*) ;; *) exec ssh "$@";; esac
 step=step-$(echo "$*" | sed 's/bytes=[0-9]*//' | cksum)
 if mkdir "$step" 2>/dev/null; then head -c 300 | ssh "$@"
