@@ -309,6 +309,7 @@ void AdminServices::AddServices() {
   services_.push_back(MakeOverviewService(*overview_, clock_));
   services_.push_back(MakeRevocationService(*node_.records, state_.level));
   member_context_ = node_.shutdown.Make<ThreadContext>(StopPhase::kAdmin, "hf-member", 2);
+  maintain_context_ = node_.shutdown.Make<ThreadContext>(StopPhase::kAdmin, "hf-maintain", 4);
   const MaintenanceParts maintenance{node_.env(),
                                      settings_,
                                      *node_.cluster,
@@ -322,7 +323,8 @@ void AdminServices::AddServices() {
                                      node_.room,
                                      *member_context_,
                                      node_.process.config_text,
-                                     node_.process.has_started};
+                                     node_.process.has_started,
+                                     *maintain_context_};
   services_.push_back(MakeMaintenanceService(maintenance));
   services_.push_back(MakeMemberService(maintenance, node_.domains->checks()));
 }

@@ -74,6 +74,7 @@ class AdminServices {
   // Serves operators' requests from other nodes.
   std::unique_ptr<ThreadContext> questions_context_;
   std::unique_ptr<ThreadContext> member_context_;
+  std::unique_ptr<ThreadContext> maintain_context_;
   std::unique_ptr<NodeStatus> status_;
   std::unique_ptr<QueueHandlers> queue_;
   std::unique_ptr<Doctor> doctor_;

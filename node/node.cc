@@ -339,7 +339,7 @@ absl::Status Node::Impl::MakeServices() {
   node_.cluster = std::make_unique<ClusterVerbs>(ClusterVerbs::Parts{
       env, node_.relay->cluster(), node_.room, *node_.store, node_.relay->queues(),
       settings_.timing.drain_deadline, [this](bool paused) { node_.listener->SetPaused(paused); },
-      [this] { return node_.listener->sessions(); }, admin_port()});
+      [this] { return node_.listener->sessions(); }, admin_port(), PortsOf(settings_)});
   node_.shutdown.Add(StopPhase::kAnnounce, [this] { node_.cluster->SetStopping(); });
   bulk_.Start();
   return absl::OkStatus();

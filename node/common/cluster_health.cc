@@ -7,6 +7,7 @@
 #include <vector>
 #include "base/status.h"
 #include "base/text.h"
+#include "node/common/error_detail.h"
 
 namespace holdfast::node {
 namespace {
@@ -121,6 +122,15 @@ Voters VotersOf(const admin::ClusterStatusResponse& cluster, uint64_t without = 
   return voters;
 }
 
+Voters VotersAfter(const admin::ClusterStatusResponse& cluster, NodeCommand command,
+                   uint64_t node) {
+  Voters then = VotersOf(cluster, command == NodeCommand::kRemove ? node : 0);
+  if (command == NodeCommand::kRestart) then.voting &= ~then.BitOf(node);
+  then.accepting &= ~then.BitOf(node);
+  then.delivering &= ~then.BitOf(node);
+  return then;
+}
+
 // Why no mail would flow with only the voters in `left`.
 std::optional<FaultTolerance::Limit> ObstacleOf(const Voters& voters, uint32_t left) {
   left &= voters.voting;
@@ -197,31 +207,36 @@ FaultTolerance FaultToleranceOf(const admin::ClusterStatusResponse& cluster) {
 absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse& cluster,
                                              NodeCommand command, uint64_t node, bool force) {
   const Voters now = VotersOf(cluster);
-  Voters then = command == NodeCommand::kRemove ? VotersOf(cluster, node) : now;
-  if (command == NodeCommand::kRestart) then.voting &= ~then.BitOf(node);
-  then.accepting &= ~then.BitOf(node);
-  then.delivering &= ~then.BitOf(node);
+  const Voters then = VotersAfter(cluster, command, node);
   const int before = ToleranceOf(now).failures;
   const FaultTolerance after = ToleranceOf(then);
   // Mail that is accepted can wait for the end of a drain.
   const bool stops_mail = command == NodeCommand::kDrain ? then.accepting == 0 : after.failures < 0;
   if (!force && before >= 0 && stops_mail) {
-    return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                      "without node {} mail would stop, because {}; see `holdfast overview`{}",
-                      node, after.LimitText(),
-                      command == NodeCommand::kRestart ? "" : ", or add --force");
+    const absl::Status stops = WithRemedy(
+        MakeStatus(absl::StatusCode::kFailedPrecondition,
+                   "without node {} mail would stop, because {}", node, after.LimitText()),
+        {"overview"});
+    return command == NodeCommand::kRestart ? stops
+                                            : WithOverride(stops, "force", ", or add --force");
   }
   const uint32_t out = now.all() & ~(now.voting & ~now.damaged);
   if (!force && command == NodeCommand::kRemove && out != 0 && (now.BitOf(node) & ~out) != 0) {
-    return MakeStatus(
-        absl::StatusCode::kFailedPrecondition,
-        "node {} works, but node {} does not; repair or remove that one first, or add --force",
-        node, now.ids[std::countr_zero(out)]);
+    return WithOverride(
+        MakeStatus(absl::StatusCode::kFailedPrecondition,
+                   "node {} works, but node {} does not; repair or remove that one first", node,
+                   now.ids[std::countr_zero(out)]),
+        "force", ", or add --force");
   }
   if (after.failures >= before) return "";
   if (after.failures < 0) return format("mail has stopped: {}", after.LimitText());
   return format("the number of node failures that the cluster tolerates falls from {} to {}",
                 before, after.failures);
+}
+
+FaultTolerance FaultToleranceAfter(const admin::ClusterStatusResponse& cluster, NodeCommand command,
+                                   uint64_t node) {
+  return ToleranceOf(VotersAfter(cluster, command, node));
 }
 
 std::string ClusterProblem(const admin::ClusterStatusResponse& cluster, uint64_t spared) {

@@ -45,6 +45,9 @@ FaultTolerance FaultToleranceOf(const admin::ClusterStatusResponse& cluster);
 enum class NodeCommand : uint8_t { kDrain, kRemove, kRestart };
 absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse& cluster,
                                              NodeCommand command, uint64_t node, bool force);
+// The fault tolerance that the command leaves; for a restart, while the node is down.
+FaultTolerance FaultToleranceAfter(const admin::ClusterStatusResponse& cluster, NodeCommand command,
+                                   uint64_t node);
 
 // Why the cluster is degraded; empty if it is healthy. The state of node `spared` is ignored; 0: of
 // none. Its damaged store still counts, because it may not start again.

@@ -61,7 +61,7 @@ class AliasFileReader {
     }
     if (key.ends_with(':')) key.remove_suffix(1);  // As in aliases(5).
     const std::optional<ListAddress> alias = ReadListAddress(key, default_domain_);
-    if (!alias) return Problem(InvalidAddressText(key.substr(0, key.find(':'))));
+    if (!alias) return Problem(InvalidAddressText(key.substr(0, key.find(':')), default_domain_));
     domain_ = alias->domain;
     if (alias->had_invisible) invisible_.Add(line_);
     if (const std::optional<std::string> why = WildcardProblem(*alias)) return Problem(*why);
@@ -87,7 +87,7 @@ class AliasFileReader {
     }
     std::optional<ListAddress> target = ReadListAddress(word, default_domain_);
     if (!target) {
-      Problem(InvalidAddressText(word));
+      Problem(InvalidAddressText(word, default_domain_));
       return false;
     }
     if (const std::optional<std::string> why = WildcardProblem(*target)) {

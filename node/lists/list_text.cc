@@ -174,13 +174,13 @@ std::optional<ListAddress> ReadListAddress(std::string_view text, std::string_vi
                      std::move(address->path.domain_key), address->had_invisible};
 }
 
-std::string InvalidAddressText(std::string_view text) {
+std::string InvalidAddressText(std::string_view text, std::string_view default_domain) {
   const std::string excerpt = ListExcerpt(text);
   if (!IsUtf8(text)) return format("{} is not valid UTF-8; save the file as UTF-8", excerpt);
   if (HasReplacementCharacter(text)) {
     return format("{} contains a damaged character; type it again", excerpt);
   }
-  if (text.find('@') == std::string_view::npos) {
+  if (text.find('@') == std::string_view::npos && default_domain.empty()) {
     return format("{} is not a mail address: expected user@domain, or --domain with one domain",
                   excerpt);
   }
@@ -222,6 +222,24 @@ std::string ListExcerpt(std::string_view text) {
 
 bool StartsWithIgnoringCase(std::string_view text, std::string_view prefix) {
   return absl::StartsWithIgnoreCase(ToAbsl(text), ToAbsl(prefix));
+}
+
+// Finding the layout reads the first lines many times, and each invalid row costs a message.
+absl::Status CheckUploadSize(std::string_view bytes) {
+  constexpr size_t kBytesMax = 8 << 20;
+  constexpr size_t kLineBytesMax = 1 << 20;
+  constexpr ptrdiff_t kLinesMax = 500'000;
+  if (bytes.size() > kBytesMax)
+    return absl::InvalidArgumentError("the list is larger than 8 MiB; use the command line");
+  if (std::max(std::ranges::count(bytes, '\n'), std::ranges::count(bytes, '\r')) > kLinesMax)
+    return absl::InvalidArgumentError("the list has more than 500,000 lines; use the command line");
+  size_t length = 0;
+  for (const char c : bytes) {
+    length = c == '\n' || c == '\r' ? 0 : length + 1;
+    if (length > kLineBytesMax)
+      return absl::InvalidArgumentError("a line of the list is longer than 1 MiB");
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace holdfast::lists

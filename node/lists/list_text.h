@@ -11,7 +11,20 @@
 #include <string_view>
 #include <vector>
 
+#include "base/status.h"
+
 namespace holdfast::lists {
+
+// How problems and notes name the reader's options.
+struct ListWording {
+  std::string_view column = "--column";
+  std::string_view aliases = "--aliases";
+  std::string_view include_unsubscribed = "--include-unsubscribed sends to them";
+};
+inline constexpr ListWording kFormWording{"the column field", "the alias list", ""};
+
+// Bounds the work for a file that a node is asked to read. Errors: kInvalidArgument.
+absl::Status CheckUploadSize(std::string_view bytes);
 
 struct ListProblem {
   size_t line = 0;  // From 1; 0 for a problem of the whole file.
@@ -104,7 +117,7 @@ std::string QuotedLocalPart(std::string local_part);
 std::optional<ListAddress> ReadListAddress(std::string_view text,
                                            std::string_view default_domain = "");
 // Explains why ReadListAddress() refuses `text`.
-std::string InvalidAddressText(std::string_view text);
+std::string InvalidAddressText(std::string_view text, std::string_view default_domain = "");
 
 // Explains why a local part such as "*" is refused. nullopt: it does not look like a wildcard.
 std::optional<std::string> WildcardProblem(const ListAddress& address);

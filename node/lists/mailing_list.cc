@@ -163,8 +163,9 @@ class MailingListReader {
     if (layout || list_.columns.size() == 1 || options_.only_addresses || !wanted.empty())
       return true;
     return Refuse(
-        "the file has no header; add a first line that names the columns, such as "
-        "`email,name`, or give the number of the address column with --column");
+        format("the file has no header; add a first line that names the columns, such as "
+               "`email,name`, or give the number of the address column with {}",
+               options_.wording.column));
   }
 
   // Those of `columns` whose names fit best.
@@ -191,8 +192,8 @@ class MailingListReader {
       }
       list_.address_column = column;
       return std::count(list_.columns.begin(), list_.columns.end(), name) < 2 ||
-             Refuse(format("two columns are named {}; give a number with --column",
-                           ListExcerpt(name)));
+             Refuse(format("two columns are named {}; give a number with {}", ListExcerpt(name),
+                           options_.wording.column));
     }
     if (all.size() == 1 && layout_.header.empty()) return true;
     std::set<size_t> found = BestNamed(all, kCertainRank);
@@ -205,20 +206,20 @@ class MailingListReader {
       const std::set<size_t> named = BestNamed(all, 1);
       if (found.empty()) found = named;
       if (found.size() == 1 && found != named) {
-        list_.notes.push_back(format("the addresses were found in {}; --column selects another",
-                                     layout_.Describe(found)));
+        list_.notes.push_back(format("the addresses were found in {}; {} selects another",
+                                     layout_.Describe(found), options_.wording.column));
       }
     }
     if (found.empty()) {
       return Refuse(
           format("there is no address in the {}; name the address column `email`, or "
-                 "select it with --column",
-                 layout_.Describe(all)));
+                 "select it with {}",
+                 layout_.Describe(all), options_.wording.column));
     }
     list_.address_column = *found.begin();
     return found.size() == 1 ||
-           Refuse(format("the {} may each hold the address; select one with --column",
-                         layout_.Describe(found)));
+           Refuse(format("the {} may each hold the address; select one with {}",
+                         layout_.Describe(found), options_.wording.column));
   }
 
   // "#1001" in a first column of order numbers begins a row, not a comment.

@@ -29,6 +29,7 @@ struct MailingListOptions {
   std::string address_column;  // A name, or a number from 1. Empty: it is detected.
   // The other columns will not be used, so they need no header.
   bool only_addresses = false;
+  ListWording wording = {};
 };
 
 struct MailingList {

@@ -108,12 +108,14 @@ class MailingColumns {
 
 class MailingRecipientsReader {
  public:
-  MailingRecipientsReader(const admin::ParseListRequest& request, size_t bytes_max)
-      : request_(request), bytes_max_(bytes_max) {}
+  MailingRecipientsReader(const admin::ParseListRequest& request, size_t bytes_max,
+                          const ListWording& wording)
+      : request_(request), bytes_max_(bytes_max), wording_(wording) {}
 
   admin::ParseListResponse Read() && {
     const ListProblems malformed = ReadMailingList(
-        request_.list(), {request_.column()}, [this](const MailingRow& row) { Take(row); }, &list_);
+        request_.list(), {request_.column(), false, wording_},
+        [this](const MailingRow& row) { Take(row); }, &list_);
     if (!malformed.empty()) refusals_ = malformed;
     result_.set_refused(!refusals_.empty());
     const ListProblems& problems = result_.refused() ? refusals_ : invalid_;
@@ -131,7 +133,7 @@ class MailingRecipientsReader {
     for (const auto& [column, rows] : unsubscribed_) {
       rows.Note(format("rows that column {} marks as unsubscribed were skipped",
                        ListExcerpt(list_.columns[column])),
-                &list_.notes, "--include-unsubscribed sends to them");
+                &list_.notes, wording_.include_unsubscribed);
     }
     short_rows_.Note("rows that lack their last cells were accepted", &list_.notes);
     result_.mutable_notes()->Assign(list_.notes.begin(), list_.notes.end());
@@ -171,7 +173,7 @@ class MailingRecipientsReader {
     bytes_ += entries_.back().recipient.ByteSizeLong() + kFramingBytes;
     if (bytes_ <= bytes_max_) return;
     refusals_.Add(row.line, format("the recipients and their values exceed {} MiB; split the list, "
-                                   "or use `holdfast mailing send`",
+                                   "or use the command line",
                                    bytes_max_ >> 20));
   }
 
@@ -204,6 +206,7 @@ class MailingRecipientsReader {
 
   const admin::ParseListRequest& request_;
   const size_t bytes_max_;
+  const ListWording wording_;
   MailingList list_;
   std::optional<MailingColumns> columns_;
   Seen seen_;
@@ -250,8 +253,8 @@ void VisitRecipientsAsWritten(const admin::ParseListRequest& request,
 }
 
 admin::ParseListResponse ReadMailingRecipients(const admin::ParseListRequest& request,
-                                               size_t bytes_max) {
-  return MailingRecipientsReader(request, bytes_max).Read();
+                                               size_t bytes_max, const ListWording& wording) {
+  return MailingRecipientsReader(request, bytes_max, wording).Read();
 }
 
 }  // namespace holdfast::lists

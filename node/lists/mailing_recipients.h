@@ -11,13 +11,15 @@
 #include <cstdint>
 #include <functional>
 
+#include "node/lists/list_text.h"
 #include "proto/mailing.pb.h"
 
 namespace holdfast::lists {
 
 // The list is refused if its recipients take more than `bytes_max`.
 admin::ParseListResponse ReadMailingRecipients(const admin::ParseListRequest& request,
-                                               size_t bytes_max = SIZE_MAX);
+                                               size_t bytes_max = SIZE_MAX,
+                                               const ListWording& wording = {});
 
 // The recipients as releases up to 0.3.0 read them: with each address as it is written, and with
 // unsubscribed rows. A mailing's idempotency key is a hash of its recipients, so a command that is

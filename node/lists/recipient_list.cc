@@ -81,7 +81,7 @@ class RecipientCollector {
   void Add(size_t line, std::string_view text) { Add(line, text, options_.default_domain); }
   void Add(size_t line, std::string_view text, std::string_view default_domain) {
     std::optional<ListAddress> address = ReadListAddress(text, default_domain);
-    if (!address) return EntryProblem(line, text, InvalidAddressText(text));
+    if (!address) return EntryProblem(line, text, InvalidAddressText(text, default_domain));
     if (const std::optional<std::string> why = WildcardProblem(*address)) {
       return EntryProblem(line, text, *why);
     }
@@ -210,9 +210,9 @@ class PlainListReader {
     }
     if (first_alias_line_ != 0) {
       out_.file().notes.push_back(
-          format("only the first address of each line was read (see line {}); use --aliases for a "
+          format("only the first address of each line was read (see line {}); use {} for a "
                  "virtual map whose targets are to receive the mail",
-                 first_alias_line_));
+                 first_alias_line_, out_.options().wording.aliases));
     }
   }
 
@@ -248,9 +248,10 @@ class PlainListReader {
     std::string_view key = entry.key;
     const std::string_view before_separator = TakeListWord(&key, ",;|");
     if (key.empty()) return out_.Add(number, entry.key);
-    out_.Problem(number, format("{} is followed by `{}`, but the file is not CSV; put each address "
-                                "on its own line, or name the column with --column",
-                                ListExcerpt(before_separator), key.front()));
+    out_.Problem(number,
+                 format("{} is followed by `{}`, but the file is not CSV; put each address "
+                        "on its own line, or name the column with {}",
+                        ListExcerpt(before_separator), key.front(), out_.options().wording.column));
   }
 
   const std::string_view text_;
@@ -304,16 +305,17 @@ class RecipientCsvReader {
     }
     if (!columns_.empty()) {
       if (candidates.empty()) return true;
-      out_.file().notes.push_back(format("addresses in {} were not read; --column selects columns",
-                                         layout_.Describe(candidates)));
+      out_.file().notes.push_back(format("addresses in {} were not read; {} selects columns",
+                                         layout_.Describe(candidates),
+                                         out_.options().wording.column));
       return true;
     }
     if (candidates.size() > 1) {
       ListLines first(text_);
       first.NextEntry();
       out_.Problem(std::max(layout_.header_line, first.number()),
-                   format("there are addresses in {}; select the recipients with --column",
-                          layout_.Describe(candidates)));
+                   format("there are addresses in {}; select the recipients with {}",
+                          layout_.Describe(candidates), out_.options().wording.column));
       return false;
     }
     columns_ = std::move(candidates);
@@ -325,7 +327,8 @@ class RecipientCsvReader {
       domain_column_ = layout_.FindColumn("domain");
     }
     if (!columns_.empty()) return true;
-    out_.Problem(layout_.header_line, "no column has addresses; select one with --column");
+    out_.Problem(layout_.header_line, format("no column has addresses; select one with {}",
+                                             out_.options().wording.column));
     return false;
   }
 

@@ -29,6 +29,7 @@ struct RecipientFileOptions {
   std::string default_domain;
   // The CSV columns (names, or numbers from 1) or LDIF attributes to read. Empty: detected.
   std::vector<std::string> columns;
+  ListWording wording = {};
 };
 
 struct DomainRecipients {

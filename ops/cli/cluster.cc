@@ -11,6 +11,7 @@
 #include "ops/cli/output/fault_tolerance.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
+#include "proto/maintenance.grpc.pb.h"
 
 namespace holdfast::cli {
 namespace {
@@ -360,6 +361,30 @@ void AddNodeList(CLI::App& node, Session& session) {
   });
 }
 
+std::shared_ptr<std::string> AddOtherNodeOption(CLI::App* verb) {
+  auto node = std::make_shared<std::string>();
+  verb->add_option("--node", *node, "id or name of another node to act on");
+  return node;
+}
+
+// Has the node that answers pass the action on to `node`.
+bool MaintainNode(Session& session, const std::string& node,
+                  admin::NodeMaintainRequest::Action action,
+                  const admin::NodeDrainRequest& options = {},
+                  admin::NodeDrainResponse* left = nullptr) {
+  uint64_t id = 0;
+  if (!FindNodeId(session, node, &id)) return false;
+  admin::NodeMaintainRequest request;
+  request.set_node_id(id);
+  request.set_action(action);
+  request.set_force(options.force());
+  request.set_deadline_seconds(options.deadline_seconds());
+  admin::NodeMaintainResponse response;
+  if (!session.Call(&admin::Maintenance::Stub::NodeMaintain, request, &response)) return false;
+  if (left != nullptr) *left = response.drain();
+  return true;
+}
+
 void AddDrain(CLI::App& node, Session& session) {
   CLI::App* const drain = node.add_subcommand(
       "drain", "Hand over this node's groups, stop accepting mail, and wait until it is idle");
@@ -370,15 +395,20 @@ void AddDrain(CLI::App& node, Session& session) {
   drain->add_flag_callback(
       "--force", [request] { request->set_force(true); },
       "also if no other node would accept mail");
+  const auto other = AddOtherNodeOption(drain);
   drain->footer(
       "Set --timeout higher than the deadline.\n"
       "Exit code 0: the node can be stopped without duplicate deliveries. 1: it is not idle yet.\n"
       "Examples:\n"
       "  holdfast node drain --timeout 60 && systemctl restart holdfastd\n"
       "  holdfast node undrain");
-  session.OnOneNode(drain, [&session, request] {
+  session.OnOneNode(drain, [&session, request, other] {
     admin::NodeDrainResponse response;
-    if (!session.Call(&admin::Admin::Stub::NodeDrain, *request, &response)) return;
+    const bool answered =
+        other->empty()
+            ? session.Call(&admin::Admin::Stub::NodeDrain, *request, &response)
+            : MaintainNode(session, *other, admin::NodeMaintainRequest::DRAIN, *request, &response);
+    if (!answered) return;
     if (!response.warning().empty())
       session.err() << "warning: " << Shown(response.warning()) << '\n';
     if (session.json()) {
@@ -398,12 +428,15 @@ void AddDrain(CLI::App& node, Session& session) {
 
 void AddUndrain(CLI::App& node, Session& session) {
   CLI::App* const undrain = node.add_subcommand("undrain", "Return a drained node to service");
+  const auto other = AddOtherNodeOption(undrain);
   undrain->footer("Examples:\n  holdfast node undrain");
-  session.OnOneNode(undrain, [&session] {
+  session.OnOneNode(undrain, [&session, other] {
     admin::NodeUndrainResponse response;
-    if (!session.Call(&admin::Admin::Stub::NodeUndrain, admin::NodeUndrainRequest(), &response)) {
-      return;
-    }
+    const bool answered =
+        other->empty()
+            ? session.Call(&admin::Admin::Stub::NodeUndrain, admin::NodeUndrainRequest(), &response)
+            : MaintainNode(session, *other, admin::NodeMaintainRequest::UNDRAIN);
+    if (!answered) return;
     if (session.json()) {
       session.PrintJson(response);
     } else {

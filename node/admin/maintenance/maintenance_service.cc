@@ -16,12 +16,14 @@
 #include "node/admin/core/audit_note.h"
 #include "node/admin/maintenance/cluster_scrub.h"
 #include "node/admin/maintenance/installed_program.h"
+#include "node/admin/maintenance/maintain_calls.h"
 #include "node/admin/maintenance/member_duty.h"
 #include "node/admin/maintenance/member_file.h"
 #include "node/admin/maintenance/peer_address_duty.h"
 #include "node/admin/maintenance/restart_lock.h"
 #include "node/admin/maintenance/scrubber.h"
 #include "node/common/cluster_health.h"
+#include "node/common/error_detail.h"
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
 #include "node/runtime/cluster/rebuild_duties.h"
@@ -37,6 +39,7 @@ constexpr std::string_view kRestartLockName = "restart";
 constexpr uint32_t kDrainLockSeconds = 20;
 // Leadership transfers make a group look leaderless for a moment.
 constexpr absl::Duration kHealthPatience = absl::Seconds(5);
+constexpr absl::Duration kDrainAuditTime = absl::Seconds(1);
 constexpr absl::Duration kStuckBeforeRebuild = absl::Minutes(5);
 constexpr std::chrono::milliseconds kMaintenancePoll(50);
 
@@ -69,11 +72,14 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
                        .pass = [this](const DutyPass& pass) { RebuildIfNeeded(pass); }});
     AddPeerAddressDuty(parts_);
     AddMemberDuty(parts_, std::bind_front(&MaintenanceService::RestartForTrial, this));
+    ServeMaintainCalls(parts_.room.gate(), parts_.maintain_context, parts_.clock,
+                       std::bind_front(&MaintenanceService::MaintainThisNode, this));
   }
 
   HOLDFAST_ADMIN_METHOD(RestartLock, Lock);
   HOLDFAST_ADMIN_METHOD(RestartCheck, CheckRestart);
   HOLDFAST_ADMIN_METHOD(NodeRestart, Restart);
+  HOLDFAST_ADMIN_METHOD(NodeMaintain, Maintain);
   HOLDFAST_ADMIN_METHOD(NodeRebuild, Rebuild);
   HOLDFAST_ADMIN_METHOD(NodeFiles, ReadFiles);
   HOLDFAST_ADMIN_METHOD(ScrubStart, StartScrub);
@@ -189,11 +195,11 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
       }
       std::string problem = ClusterProblem(cluster, cluster.node_id());
       if (problem.empty()) problem = WhyIndispensable(cluster, cluster.node_id());
-      if (problem.empty())
-        problem = Message(
-            JudgeNodeCommand(cluster, NodeCommand::kRestart, cluster.node_id(), false).status());
-      if (problem.empty()) return absl::OkStatus();
-      if (parts_.clock.SinceBoot() >= until) return absl::FailedPreconditionError(problem);
+      absl::Status verdict =
+          problem.empty()
+              ? JudgeNodeCommand(cluster, NodeCommand::kRestart, cluster.node_id(), false).status()
+              : absl::FailedPreconditionError(problem);
+      if (verdict.ok() || parts_.clock.SinceBoot() >= until) return verdict;
       std::this_thread::sleep_for(kMaintenancePoll);
     }
   }
@@ -206,10 +212,12 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Drain(request, call.deadline, &left));
     // A node may have failed during the drain.
     if (left.done() || !keeps_store) return CheckOthers(keeps_store);
-    return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                      "the node was not idle at the deadline (groups led: {}, attempts: {}, "
-                      "sessions: {}); allow more time with --deadline",
-                      left.groups_led(), left.attempts_running(), left.sessions());
+    return WithCliHint(
+        MakeStatus(absl::StatusCode::kFailedPrecondition,
+                   "the node was not idle at the deadline (groups led: {}, attempts: {}, "
+                   "sessions: {})",
+                   left.groups_led(), left.attempts_running(), left.sessions()),
+        "; allow more time with --deadline");
   }
 
   absl::Status Audit(const AdminCall& call) {
@@ -233,6 +241,79 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     // Its commit also shows that the cluster still has a quorum.
     if (status.ok()) status = Audit(call);
     return RestartOrUndrain(call, status);
+  }
+
+  absl::Status Maintain(const AdminCall& call, const admin::NodeMaintainRequest& request,
+                        admin::NodeMaintainResponse* response) {
+    return request.node_id() == parts_.self.value()
+               ? MaintainThisNode(call, request, response)
+               : ForwardMaintain(parts_, call, request, response);
+  }
+
+  absl::Status MaintainThisNode(AdminCall call, const admin::NodeMaintainRequest& request,
+                                admin::NodeMaintainResponse* response) {
+    switch (request.action()) {
+      case admin::NodeMaintainRequest::DRAIN:
+        Forecast(NodeCommand::kDrain, response);
+        if (request.dry_run()) return absl::OkStatus();
+        HOLDFAST_RETURN_IF_ERROR(DrainForOperator(call, request, response));
+        call.action = "node drain";
+        break;
+      case admin::NodeMaintainRequest::UNDRAIN:
+        if (request.dry_run()) return absl::OkStatus();
+        HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Undrain());
+        call.action = "node undrain";
+        break;
+      case admin::NodeMaintainRequest::RESTART:
+        call.action = "node restart";
+        return RestartForOperator(call, request, response);
+      default:
+        return InvalidInput("action", "the action must be DRAIN, UNDRAIN or RESTART");
+    }
+    call.deadline = parts_.clock.Now() + kDrainAuditTime;
+    (void)Audit(call);  // A drain must also work while the control group has no quorum.
+    return absl::OkStatus();
+  }
+
+  void Forecast(NodeCommand command, admin::NodeMaintainResponse* response) const {
+    admin::ClusterStatusResponse cluster;
+    parts_.cluster.Status(&cluster).IgnoreError();  // Only counts of messages may be missing.
+    const uint64_t self = parts_.self.value();
+    const int before = FaultToleranceOf(cluster).failures;
+    response->set_failures_before(before);
+    response->set_failures_during(
+        std::min(before, FaultToleranceAfter(cluster, command, self).failures));
+    response->set_needs_force(!JudgeNodeCommand(cluster, command, self, /*force=*/false).ok());
+  }
+
+  absl::Status DrainForOperator(const AdminCall& call, const admin::NodeMaintainRequest& asked,
+                                admin::NodeMaintainResponse* response) {
+    admin::NodeDrainRequest request;
+    request.set_deadline_seconds(asked.deadline_seconds());
+    request.set_force(asked.force());
+    return parts_.cluster.Drain(request, call.deadline - kDrainAuditTime,
+                                response->mutable_drain());
+  }
+
+  absl::Status RestartForOperator(const AdminCall& call, const admin::NodeMaintainRequest& asked,
+                                  admin::NodeMaintainResponse* response) {
+    HOLDFAST_RETURN_IF_ERROR(CheckOthers());
+    Forecast(NodeCommand::kRestart, response);
+    if (asked.dry_run()) return WouldStart("");
+    admin::NodeRestartRequest request;
+    request.set_node_id(asked.node_id());
+    request.set_token(format("restart of node {}", asked.node_id()));
+    request.set_deadline_seconds(asked.deadline_seconds());
+    AwaitLockExpiry(call, request.token());
+    return Restart(call, request, nullptr);
+  }
+
+  // Nobody releases the lock of a node that has restarted itself.
+  void AwaitLockExpiry(const AdminCall& call, const std::string& token) {
+    const absl::Time until = std::min(call.deadline - kHealthPatience,
+                                      parts_.clock.Now() + absl::Seconds(kDrainLockSeconds));
+    while (absl::IsFailedPrecondition(HoldLock(call, token)) && parts_.clock.Now() < until)
+      std::this_thread::sleep_for(kMaintenancePoll);
   }
 
   absl::Status RestartOrUndrain(const AdminCall& call, const absl::Status& status) {
@@ -278,8 +359,9 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
                         "the disk has no room for a copy of the queue, which needs {} MiB",
                         needed >> 20);
     if (free < needed && !request.discard())
-      return absl::FailedPreconditionError(
-          "the disk has no room for both stores; free space, or add --discard");
+      return WithOverride(
+          absl::FailedPreconditionError("the disk has no room for both stores; free space"),
+          "discard", ", or add --discard");
     HOLDFAST_RETURN_IF_ERROR(CheckOthers(/*keeps_store=*/false));
     const std::string token = format("rebuild of node {}", parts_.self.value());
     HOLDFAST_RETURN_IF_ERROR(HoldLock(call, token));

@@ -43,6 +43,7 @@ struct MaintenanceParts : NodeEnv {
   Context& member_context;  // Waits for DNS, connections and commits.
   std::string config_text;  // See NodeProcess, also for the next.
   std::function<bool()> has_started;
+  Context& maintain_context;  // Waits for drains that other nodes have forwarded.
 };
 
 std::unique_ptr<grpc::Service> MakeMaintenanceService(MaintenanceParts parts);

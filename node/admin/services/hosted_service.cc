@@ -12,6 +12,7 @@
 #include "node/backup_mx/hosted/domain_editor.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
 #include "node/backup_mx/hosted/list_editor.h"
+#include "node/backup_mx/hosted/list_import.h"
 #include "node/config/config_values.h"
 #include "node/config/primary.h"
 #include "node/replication/control/domain_patterns.h"
@@ -51,7 +52,7 @@ std::vector<std::string> HostedNotes(const PolicySnapshot& policy, const HostedD
   if (!state.has_recipient_list() && state.aliases() == 0 &&
       domain.profile->verify == RecipientVerification::kListOnly) {
     notes.push_back(
-        "Every address is accepted. Run `holdfast recipients import`, or use a profile with "
+        "Every address is accepted. Import a recipient list, or use a profile with "
         "verify: ASK_PRIMARY.");
   }
   if (domain.profile->name != domain.profile_name) {
@@ -102,6 +103,7 @@ class HostedService final : public AdminMethods<admin::Hosted> {
   HOLDFAST_ADMIN_METHOD(HostedShow, Show);
   HOLDFAST_ADMIN_METHOD(HostedExport, ExportDomains);
   HOLDFAST_ADMIN_METHOD(RecipientsLoad, LoadLists);
+  HOLDFAST_ADMIN_METHOD(RecipientsImport, Import);
   HOLDFAST_ADMIN_METHOD(RecipientsAdd, Edit, /*add=*/true);
   HOLDFAST_ADMIN_METHOD(RecipientsRemove, Edit, /*add=*/false);
   HOLDFAST_ADMIN_METHOD(RecipientsExport, ExportLists);
@@ -142,10 +144,12 @@ class HostedService final : public AdminMethods<admin::Hosted> {
       HOLDFAST_ASSIGN_OR_RETURN(const HostedDomain* domain, FindHostedDomain(*policy, written));
       const uint64_t waiting = Summary(*domain).waiting_messages();
       if (waiting > 0 && !request.force()) {
-        return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                          "{} has queued mail ({} messages), which would then follow the policy's "
-                          "routes and expiry; wait until it is delivered, or use --force",
-                          domain->name, waiting);
+        return WithOverride(
+            MakeStatus(absl::StatusCode::kFailedPrecondition,
+                       "{} has queued mail ({} messages), which would then follow the policy's "
+                       "routes and expiry; wait until it is delivered",
+                       domain->name, waiting),
+            "force", ", or use --force");
       }
       names.insert(domain->name);
     }
@@ -249,13 +253,14 @@ class HostedService final : public AdminMethods<admin::Hosted> {
     }
     for (const HostedDomain* domain : policy->hosted_domains()->Sorted()) {
       if (!named.empty() && !named.contains(domain->name)) continue;
-      HOLDFAST_RETURN_IF_ERROR(ExportList(domain->name, request.aliases(), writer));
+      HOLDFAST_RETURN_IF_ERROR(ExportList(domain->name, request, writer));
     }
     return absl::OkStatus();
   }
 
-  absl::Status ExportList(const std::string& domain, bool aliases,
+  absl::Status ExportList(const std::string& domain, const admin::RecipientsExportRequest& request,
                           grpc::ServerWriter<admin::RecipientList>& writer) const {
+    const bool aliases = request.aliases();
     const std::string_view table = aliases ? kAliasesTable : kRecipientsTable;
     const TableReader& reader = parts_.tables.reader();
     HOLDFAST_ASSIGN_OR_RETURN(const auto stored, reader.FindList(table, domain));
@@ -263,7 +268,15 @@ class HostedService final : public AdminMethods<admin::Hosted> {
     admin::RecipientList list;
     list.set_domain(domain);
     size_t bytes = 0;
-    HOLDFAST_RETURN_IF_ERROR(reader.ForEachRow(table, domain, [&](const TableRow& row) {
+    const std::string wanted = smtp::ToLowerAscii(request.contains());
+    uint64_t left = request.entries_max() == 0 ? UINT64_MAX : request.entries_max();
+    const absl::Status read = reader.ForEachRow(table, domain, [&](const TableRow& row) {
+      if (left == 0) return absl::OutOfRangeError("enough entries");
+      if (!wanted.empty() &&
+          smtp::ToLowerAscii(ListLine(domain, row.key, row.value)).find(wanted) ==
+              std::string::npos)
+        return absl::OkStatus();
+      --left;
       if (aliases) {
         admin::RecipientAlias& alias = *list.add_aliases();
         if (row.key != kCatchAllKey) alias.set_local_part(LocalPartOfKey(row.key));
@@ -278,8 +291,8 @@ class HostedService final : public AdminMethods<admin::Hosted> {
       list.clear_local_parts();
       bytes = 0;
       return sent;
-    }));
-    return Send(writer, list);
+    });
+    return read.ok() || left == 0 ? Send(writer, list) : read;
   }
 
   absl::Status LoadLists(const AdminCall& call,
@@ -303,6 +316,13 @@ class HostedService final : public AdminMethods<admin::Hosted> {
       return absl::AbortedError("the stream ended without `complete`; nothing was changed");
     }
     return load.Finish(clock_.Now() + kAdminCallTimeoutMax);
+  }
+
+  absl::Status Import(const AdminCall& call, admin::RecipientsImportRequest request,
+                      admin::RecipientsImportResponse* response) {
+    HOLDFAST_ASSIGN_OR_RETURN(const HostedCall change, BeginChange(call, request.reason()));
+    if (!CheckReason(request.source(), /*required=*/false).ok()) request.clear_source();
+    return ImportList(parts_.tables, parts_.policy.Current(), change, request, response);
   }
 
   absl::Status Edit(const AdminCall& call, const admin::RecipientsEditRequest& request,

@@ -14,23 +14,6 @@
 namespace holdfast::node {
 namespace {
 
-// Finding the layout reads the first lines many times, and each invalid row costs a message.
-absl::Status CheckListLines(std::string_view list) {
-  constexpr size_t kLineBytesMax = 1 << 20;
-  constexpr ptrdiff_t kLinesMax = 500'000;
-  if (std::max(std::ranges::count(list, '\n'), std::ranges::count(list, '\r')) > kLinesMax) {
-    return absl::InvalidArgumentError(
-        "the list has more than 500,000 lines; split it, or use `holdfast mailing send`");
-  }
-  size_t length = 0;
-  for (const char c : list) {
-    length = c == '\n' || c == '\r' ? 0 : length + 1;
-    if (length > kLineBytesMax)
-      return absl::InvalidArgumentError("a line of the list is longer than 1 MiB");
-  }
-  return absl::OkStatus();
-}
-
 class MailingService final : public AdminMethods<admin::Mailings> {
  public:
   MailingService(Mailings& mailings, NodeEnv env) : mailings_(mailings), env_(std::move(env)) {}
@@ -54,14 +37,9 @@ class MailingService final : public AdminMethods<admin::Mailings> {
 
   absl::Status Parse(const AdminCall&, const admin::ParseListRequest& request,
                      admin::ParseListResponse* response) {
-    constexpr size_t kListBytesMax = 8 << 20;
     constexpr size_t kRecipientBytesMax = 15 << 20;  // Within the default limit of a message.
-    if (request.list().size() > kListBytesMax) {
-      return absl::InvalidArgumentError(
-          "the list is larger than 8 MiB; split it, or use `holdfast mailing send`");
-    }
-    HOLDFAST_RETURN_IF_ERROR(CheckListLines(request.list()));
-    *response = lists::ReadMailingRecipients(request, kRecipientBytesMax);
+    HOLDFAST_RETURN_IF_ERROR(lists::CheckUploadSize(request.list()));
+    *response = lists::ReadMailingRecipients(request, kRecipientBytesMax, lists::kFormWording);
     return absl::OkStatus();
   }
 

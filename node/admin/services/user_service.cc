@@ -14,6 +14,7 @@
 #include "node/admin/core/admin_views.h"
 #include "node/admin/services/api_key_service.h"
 #include "node/bulk/expansion/user_mailings.h"
+#include "node/common/error_detail.h"
 #include "node/config/config_values.h"
 #include "node/config/network_hint.h"
 #include "node/config/written_names.h"
@@ -38,27 +39,23 @@ constexpr size_t kSaltsBytes = 32;
 constexpr std::string_view kNoLimit = "none";
 constexpr uint64_t kSendBytesMax = uint64_t{2} << 30;  // As in the policy.
 
-template <typename... Args>
-absl::Status Invalid(fmt::format_string<Args...> text, Args&&... args) {
-  return MakeStatus(absl::StatusCode::kInvalidArgument, text, std::forward<Args>(args)...);
-}
-
 absl::StatusOr<std::string> NameOf(const std::string& text) {
   std::string name = UserName(text);
   if (!name.empty()) return name;
-  return absl::InvalidArgumentError(
-      "invalid user name: expected 1 to 128 of the characters a-z 0-9 - _ . + @");
+  return InvalidInput("name",
+                      "invalid user name: expected 1 to 128 of the characters a-z 0-9 - _ . + @");
 }
 
 absl::Status TakeSenders(const admin::UserRights& rights, record::User* user) {
   if (rights.senders().empty()) return absl::OkStatus();
   if (rights.senders_size() > kSendersMax)
-    return Invalid("a user can have at most {} senders", kSendersMax);
+    return InvalidInput("senders", "a user can have at most {} senders", kSendersMax);
   user->clear_senders();
   for (const std::string& text : rights.senders()) {
     const std::optional<std::string> key = WrittenSender(text);
     if (!key) {
-      return Invalid(
+      return InvalidInput(
+          "senders",
           "invalid sender `{}`: expected anna@shop.example, or @shop.example for a whole domain",
           text);
     }
@@ -70,14 +67,15 @@ absl::Status TakeSenders(const admin::UserRights& rights, record::User* user) {
 absl::Status TakeNetworks(const admin::UserRights& rights, record::User* user) {
   if (rights.networks().empty()) return absl::OkStatus();
   if (rights.networks_size() > kNetworksMax)
-    return Invalid("a user can have at most {} networks", kNetworksMax);
+    return InvalidInput("networks", "a user can have at most {} networks", kNetworksMax);
   user->clear_networks();
   for (const std::string& written : rights.networks()) {
     const std::string text(Trimmed(written));
     const std::optional<Network> network = Network::Parse(text);
     if (!network) {
-      return Invalid("invalid network `{}`: expected 10.1.0.0/16, 2001:db8::/32 or one address{}",
-                     text, NetworkHint(text));
+      return InvalidInput(
+          "networks", "invalid network `{}`: expected 10.1.0.0/16, 2001:db8::/32 or one address{}",
+          text, NetworkHint(text));
     }
     user->add_networks(text);
   }
@@ -91,14 +89,15 @@ absl::Status TakeLimits(const admin::UserRights& rights, record::User* user) {
     user->clear_recipients_per_us();
   } else if (!limit_text.empty()) {
     const std::optional<RateLimit> limit = ParseSendLimit(limit_text);
-    if (!limit) return Invalid("{}", NoSendLimit(limit_text));
+    if (!limit) return InvalidInput("limit", "{}", NoSendLimit(limit_text));
     user->set_recipients_max(limit->count);
     user->set_recipients_per_us(absl::ToInt64Microseconds(limit->per));
   }
   if (rights.has_message_bytes_max()) {
     const uint64_t bytes_max = rights.message_bytes_max();
     if (bytes_max > 0 && (bytes_max < kSendBytesMin || bytes_max > kSendBytesMax)) {
-      return Invalid(
+      return InvalidInput(
+          "message_bytes_max",
           "invalid message size limit: expected {} bytes to 2 GiB, or 0 for the policy's limit",
           kSendBytesMin);
     }
@@ -106,8 +105,9 @@ absl::Status TakeLimits(const admin::UserRights& rights, record::User* user) {
   }
   if (rights.has_connections_max()) {
     if (rights.connections_max() > kSendConnectionsMax) {
-      return Invalid("invalid connection limit: expected at most {}, or 0 for no limit",
-                     kSendConnectionsMax);
+      return InvalidInput("connections_max",
+                          "invalid connection limit: expected at most {}, or 0 for no limit",
+                          kSendConnectionsMax);
     }
     user->set_connections_max(rights.connections_max());
   }
@@ -121,7 +121,8 @@ absl::Status TakeRights(const admin::UserRights& rights, record::User* user) {
   HOLDFAST_RETURN_IF_ERROR(TakeLimits(rights, user));
   if (rights.contact().empty()) return absl::OkStatus();
   if (rights.contact().size() > kContactBytesMax || !CheckReason(rights.contact(), false).ok()) {
-    return Invalid("a contact must be one line of text of at most {} bytes", kContactBytesMax);
+    return InvalidInput("contact", "a contact must be one line of text of at most {} bytes",
+                        kContactBytesMax);
   }
   user->set_contact(rights.contact());
   return absl::OkStatus();
@@ -158,8 +159,8 @@ absl::Status CheckLength(const std::string& password) {
     return (static_cast<unsigned char>(c) & 0xC0) != 0x80;  // Skip UTF-8 continuation bytes.
   });
   if (characters >= kCharactersMin) return absl::OkStatus();
-  return MakeStatus(absl::StatusCode::kInvalidArgument,
-                    "the password is too short: use {} characters or more", kCharactersMin);
+  return InvalidInput("password", "the password is too short: use {} characters or more",
+                      kCharactersMin);
 }
 
 // This node's replicas may lack a mailing or webhook that another node has accepted.
@@ -181,22 +182,21 @@ absl::Status AwaitUserMail(const UserServiceParts& parts, const AdminCall& call)
 // A former user's webhook would get the new user's events, and the new user would see the messages
 // that a former user's mailing has yet to create.
 absl::Status CheckFormerUser(const UserServiceParts& parts, const std::string& name) {
+  const auto refusal = [&name](std::string_view what, const Remedy& remedy) {
+    const absl::Status taken = absl::FailedPreconditionError(
+        format("a former user `{}` still has {}; choose another name", name, what));
+    return WithRemedy(AtField("name", taken), remedy, ", or run {}");
+  };
   const std::shared_ptr<const RecordSnapshot> records = parts.record_store.Current();
   for (const RecordRow& row : records->All(kWebhookKind)) {
     if (WebhookOf(row).settings().user() != name) continue;
-    return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                      "a former user `{0}` still has a webhook; choose another name, or run "
-                      "`holdfast webhook remove {1}`",
-                      name, row.name);
+    return refusal("a webhook", {"webhook remove", {row.name}});
   }
   HOLDFAST_ASSIGN_OR_RETURN(const auto mailings,
                             OpenMailingsOf(parts.groups, parts.queue_groups, name));
   for (const queue::MailingStatus& one : mailings) {
     if (!HasUnexpandedMail(one)) continue;
-    return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                      "a former user `{0}` still has a mailing that is not sent; choose another "
-                      "name, or run `holdfast mailing cancel {1}`",
-                      name, one.definition.id());
+    return refusal("a mailing that is not sent", {"mailing cancel", {one.definition.id()}});
   }
   return absl::OkStatus();
 }
@@ -250,7 +250,7 @@ absl::StatusOr<OpenUser> UserService::Open(const std::string& text) const {
   const RecordRow* const row = records->Find(kUserKind, name);
   const std::optional<record::User> user = FindUser(*records, name);
   if (row == nullptr || !user) {
-    return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`", name);
+    return UnknownUserError(name);
   }
   OpenUser open;
   open.edit = {std::string(kUserKind), name, row->version, false, "", ""};
@@ -275,10 +275,11 @@ absl::Status UserService::Add(const AdminCall& call, const admin::UserAddRequest
   OpenUser open;
   open.edit = parts_.record_store.EditOf(kUserKind, name);
   if (open.edit.expected_version != 0) {
-    return MakeStatus(absl::StatusCode::kAlreadyExists,
-                      "user `{0}` already exists; use `holdfast user change {0}` for its "
-                      "permissions, or `holdfast user passwd {0}` for its password",
-                      name);
+    return WithCliHint(
+        AtField("name", absl::AlreadyExistsError(format("user `{}` already exists", name))),
+        format("; use `holdfast user change {0}` for its permissions, or `holdfast user passwd "
+               "{0}` for its password",
+               name));
   }
   HOLDFAST_RETURN_IF_ERROR(AwaitUserMail(parts_, call));
   HOLDFAST_RETURN_IF_ERROR(CheckFormerUser(parts_, name));
@@ -295,9 +296,10 @@ absl::Status UserService::Add(const AdminCall& call, const admin::UserAddRequest
     others.push_back(std::move(salts));
   }
   if (parts_.lacks_port()) {
-    response->add_warnings(
-        "the password cannot be used yet, because no node has a listener with `roles: "
-        "SUBMISSION`; run `holdfast setup --submission` on each node");
+    const absl::Status unusable = absl::FailedPreconditionError(
+        "the password cannot be used yet, because no node has a listener with `roles: SUBMISSION`");
+    AddWarning(WithRemedy(unusable, {"setup", {}, {{"submission"}}}, "; run {} on each node"),
+               response);
   }
   return Write(call, std::move(open), std::move(others));
 }
@@ -328,7 +330,7 @@ absl::Status UserService::ChangePassword(const AdminCall& call,
                                          const admin::UserPasswordRequest& request,
                                          admin::UserPasswordResponse*) {
   if (request.keep_old_seconds() > kKeepOldSecondsMax) {
-    return absl::InvalidArgumentError("old passwords can be kept for at most 90 days");
+    return InvalidInput("keep_old_seconds", "old passwords can be kept for at most 90 days");
   }
   HOLDFAST_ASSIGN_OR_RETURN(OpenUser open, Open(request.name()));
   HOLDFAST_RETURN_IF_ERROR(CheckLength(request.password()));
@@ -400,7 +402,7 @@ absl::Status UserService::List(const AdminCall&, const admin::UserListRequest& r
   }
   if (only.empty()) ListClients(response);
   if (!only.empty() && response->users().empty()) {
-    return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`", only);
+    return UnknownUserError(only);
   }
   return absl::OkStatus();
 }
@@ -410,7 +412,7 @@ absl::Status UserService::Remove(const AdminCall& call, const admin::UserRemoveR
   HOLDFAST_ASSIGN_OR_RETURN(const std::string name, NameOf(request.name()));
   RecordEdit edit = parts_.record_store.EditOf(kUserKind, name);
   if (edit.expected_version == 0) {
-    return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`", name);
+    return UnknownUserError(name);
   }
   // Without the record, nothing else would keep a suspended user's mailings from starting.
   if (FindUser(*parts_.record_store.Current(), name).value_or(record::User()).stopped()) {

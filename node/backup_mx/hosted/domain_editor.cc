@@ -44,34 +44,37 @@ absl::StatusOr<HostedDomains::Change> ReadHostedDomain(const admin::HostedDomain
                                                        const PolicySnapshot& policy,
                                                        const FeatureLevel& level,
                                                        bool converting = false) {
-  HOLDFAST_ASSIGN_OR_RETURN(std::string name, HostedDomainName(given.domain()));
+  HOLDFAST_ASSIGN_OR_RETURN(std::string name, AtField("domain", HostedDomainName(given.domain())));
   HOLDFAST_ASSIGN_OR_RETURN(
       const PrimaryAddress primary,
-      PrimaryAddress::Parse(smtp::EqualsIgnoreCase(given.primary(), "mx") ? name
-                                                                          : given.primary()));
+      AtField("primary", PrimaryAddress::Parse(smtp::EqualsIgnoreCase(given.primary(), "mx")
+                                                   ? name
+                                                   : given.primary())));
   if (!primary.second.empty()) HOLDFAST_RETURN_IF_ERROR(level.Needs(Feature::kSecondPrimaries));
   HostedSettings settings;
   settings.primary = primary.ToString();
   settings.profile_name = given.profile().empty() ? std::string(kDefaultProfile) : given.profile();
-  HOLDFAST_ASSIGN_OR_RETURN(settings.contact, ReadContact(Trimmed(given.contact()), name));
+  HOLDFAST_ASSIGN_OR_RETURN(settings.contact,
+                            AtField("contact", ReadContact(Trimmed(given.contact()), name)));
   if (const auto& profiles = policy.settings().domain_profiles->by_name;
       !profiles.contains(settings.profile_name)) {
     std::vector<std::string_view> names;
     for (const auto& [known, profile] : profiles) {
       if (names.size() < kProfilesNamedMax) names.push_back(known);
     }
-    return MakeStatus(absl::StatusCode::kInvalidArgument,
-                      "{} cannot be hosted: the policy has no profile `{}` in domain_profiles; add "
-                      "it, or use one of: {}{}",
-                      name, settings.profile_name.substr(0, 64),
-                      format("{}", fmt::join(names, ", ")),
-                      names.size() < profiles.size() ? ", ..." : "");
+    return InvalidInput(
+        "profile",
+        "{} cannot be hosted: the policy has no profile `{}` in domain_profiles; add "
+        "it, or use one of: {}{}",
+        name, settings.profile_name.substr(0, 64), format("{}", fmt::join(names, ", ")),
+        names.size() < profiles.size() ? ", ..." : "");
   }
   const bool is_relayed = policy.settings().relay_domains.contains(name);
   if (const auto why = PolicyConflict(policy.settings(), name, settings.profile_name);
       why && !(converting && is_relayed)) {
-    return MakeStatus(absl::StatusCode::kInvalidArgument, "{} cannot be hosted: {}; {}", name, *why,
-                      is_relayed ? "use `holdfast hosted convert`" : "change the policy first");
+    const absl::Status conflict = InvalidInput("domain", "{} cannot be hosted: {}", name, *why);
+    return is_relayed ? WithRemedy(conflict, {"hosted convert"}, "; use {}")
+                      : WithCliHint(conflict, "; change the policy first");
   }
   return HostedDomains::Change(std::move(name), std::move(settings));
 }
@@ -116,8 +119,8 @@ absl::StatusOr<const HostedDomain*> FindHostedDomain(const PolicySnapshot& polic
                                                      std::string_view written) {
   HOLDFAST_ASSIGN_OR_RETURN(const std::string name, HostedDomainName(written));
   if (const HostedDomain* const domain = policy.Hosted(name)) return domain;
-  return MakeStatus(absl::StatusCode::kNotFound,
-                    "{} is not a hosted domain; see `holdfast hosted list` and `hosted add`", name);
+  return WithRemedy(absl::NotFoundError(format("{} is not a hosted domain", name)), {"hosted list"},
+                    "; see {} and `hosted add`");
 }
 
 absl::Status DomainEditor::Add(const HostedCall& call, const admin::HostedAddRequest& request,
@@ -137,9 +140,9 @@ absl::Status DomainEditor::Add(const HostedCall& call, const admin::HostedAddReq
   } else if (request.replace()) {
     response->set_changed(1);
   } else {
-    return MakeStatus(absl::StatusCode::kAlreadyExists,
-                      "{} is already hosted with other settings; use --replace to change them",
-                      change.first);
+    const absl::Status exists =
+        absl::AlreadyExistsError(format("{} is already hosted with other settings", change.first));
+    return WithOverride(AtField("domain", exists), "replace", "; use --replace to change them");
   }
   return Write(call, *policy, {change},
                {call.actor, "hosted add", call.reason,

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "node/common/error_detail.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/tables/table_store.h"
@@ -36,17 +37,29 @@ absl::StatusOr<std::string> HostedDomainName(std::string_view written);
 absl::StatusOr<const HostedDomain*> FindHostedDomain(const PolicySnapshot& policy,
                                                      std::string_view written);
 
-// Counts a problem, and lists it if it is among the first hundred.
+// Counts a problem, and lists it if it is among the first hundred. Otherwise returns null.
 template <typename Response>
-void AddHostedProblem(Response* response, std::string_view domain, std::string_view text,
-                      uint32_t index = 0, bool needs_force = false) {
+admin::HostedProblem* AddHostedProblem(Response* response, std::string_view domain,
+                                       std::string_view text, uint32_t index = 0,
+                                       bool needs_force = false) {
   response->set_problem_count(response->problem_count() + 1);
-  if (response->problems_size() >= 100) return;
+  if (response->problems_size() >= 100) return nullptr;
   admin::HostedProblem& problem = *response->add_problems();
   problem.set_index(index);
   problem.set_domain(std::string(domain.substr(0, 255)));
   problem.set_text(std::string(text));
   problem.set_needs_force(needs_force);
+  return &problem;
+}
+
+// The problem needs force if the error has an override.
+template <typename Response>
+void AddHostedProblem(Response* response, std::string_view domain, const absl::Status& error,
+                      uint32_t index = 0) {
+  const admin::ErrorDetail detail = DetailOf(error);
+  admin::HostedProblem* const problem =
+      AddHostedProblem(response, domain, Message(error), index, !detail.override_field().empty());
+  if (problem != nullptr && HasDetail(error)) *problem->mutable_detail() = detail;
 }
 
 class DomainEditor {

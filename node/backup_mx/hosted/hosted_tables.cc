@@ -1,9 +1,12 @@
 #include "node/backup_mx/hosted/hosted_tables.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <memory>
 
 #include "base/awaited.h"
+#include "base/text.h"
 #include "proto/hosted.pb.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/address_extension.h"
@@ -71,6 +74,12 @@ std::vector<std::string> AliasTargets(std::string_view value) {
     begin = end + 1;
   }
   return targets;
+}
+
+std::string ListLine(std::string_view domain, std::string_view key, std::string_view value) {
+  std::string line = format("{}@{}", key == kCatchAllKey ? "" : LocalPartOfKey(key), domain);
+  if (value.empty()) return line;
+  return format("{} {}", line, fmt::join(AliasTargets(value), ", "));
 }
 
 ListLookup StoredLists(const TableReader& reader) {

@@ -35,6 +35,8 @@ std::string EncodeHostedSettings(const HostedSettings& settings);
 // A row that cannot be decoded gives settings without a primary.
 HostedSettings DecodeHostedSettings(const std::string& value);
 std::vector<std::string> AliasTargets(std::string_view value);
+// A row of either list as a line of a file: the address, and any targets.
+std::string ListLine(std::string_view domain, std::string_view key, std::string_view value);
 
 struct ListEntry {
   bool has_list = false;

@@ -74,14 +74,22 @@ absl::StatusOr<std::pair<std::string, std::string>> ReadAlias(const admin::Recip
   return std::pair(std::move(key), std::move(value));
 }
 
-// Why a change needs --force: it looks like the result of a truncated file.
-std::optional<std::string> ShrinkWarning(const std::string& domain, uint64_t before,
-                                         uint64_t after) {
-  if (after >= before) return std::nullopt;
-  if (after > 0 && !lists::IsLargeLoss(before - after, before)) return std::nullopt;
-  return format(
-      "the list of {} would shrink from {} to {} entries; use --force if this is intended", domain,
-      before, after);
+absl::Status NeedsForce(const std::string& why) {
+  return WithOverride(absl::FailedPreconditionError(why), "force",
+                      "; use --force if this is intended");
+}
+
+// `advice` ends with an alternative to force.
+absl::Status NeedsForceOr(const std::string& advice) {
+  return WithOverride(absl::FailedPreconditionError(advice), "force", ", or use --force");
+}
+
+// Refuses a change that looks like the result of a truncated file.
+absl::Status CheckShrinking(const std::string& domain, uint64_t before, uint64_t after) {
+  if (after >= before || (after > 0 && !lists::IsLargeLoss(before - after, before)))
+    return absl::OkStatus();
+  return NeedsForce(
+      format("the list of {} would shrink from {} to {} entries", domain, before, after));
 }
 
 // The first target that would get 550 as a recipient, so that the primary will probably refuse it.
@@ -132,11 +140,11 @@ std::map<std::string, std::set<std::string>> ReadEditedAddresses(
     const auto index = static_cast<uint32_t>(i);
     const absl::StatusOr<smtp::WrittenAddress> read = smtp::ReadAddress(request.addresses(i));
     if (!read.ok()) {
-      AddHostedProblem(response, "", Message(read.status()), index);
+      AddHostedProblem(response, "", read.status(), index);
     } else if (const auto key = ReadListKey(read->path.local_part); !key.ok()) {
-      AddHostedProblem(response, read->path.domain, Message(key.status()), index);
+      AddHostedProblem(response, read->path.domain, key.status(), index);
     } else if (const auto domain = FindHostedDomain(policy, read->path.domain_key); !domain.ok()) {
-      AddHostedProblem(response, read->path.domain, Message(domain.status()), index);
+      AddHostedProblem(response, read->path.domain, domain.status(), index);
     } else {
       keys[read->path.domain_key].insert(*key);
     }
@@ -209,7 +217,7 @@ void ListLoad::BeginDomain(const std::string& written) {
   domain_.clear();
   const absl::StatusOr<const HostedDomain*> domain = FindHostedDomain(*policy_, written);
   if (!domain.ok()) {
-    AddHostedProblem(response_, written, Message(domain.status()));
+    AddHostedProblem(response_, written, domain.status());
   } else if (!seen_.insert((*domain)->name).second) {
     AddHostedProblem(response_, written,
                      format("the parts of the list of {} are not consecutive", (*domain)->name));
@@ -219,7 +227,7 @@ void ListLoad::BeginDomain(const std::string& written) {
 }
 
 void ListLoad::Take(absl::StatusOr<Entry> entry) {
-  if (!entry.ok()) return AddHostedProblem(response_, domain_, Message(entry.status()));
+  if (!entry.ok()) return AddHostedProblem(response_, domain_, entry.status());
   bytes_ += sizeof(Entry) + entry->first.size() + entry->second.size();
   lists_[domain_].entries.push_back(*std::move(entry));
 }
@@ -232,13 +240,23 @@ absl::StatusOr<admin::RecipientListChange> ListLoad::Compare(const NewList& list
   change.set_first_list(!stored);
   uint64_t before = 0;
   uint64_t kept = 0;
+  std::vector<bool> is_stored(list.entries.size());
   HOLDFAST_RETURN_IF_ERROR(tables_.reader().ForEachRow(table_, domain_, [&](const TableRow& row) {
     ++before;
-    if (std::binary_search(list.entries.begin(), list.entries.end(), Entry(row.key, row.value))) {
+    const Entry entry(row.key, row.value);
+    const auto found = std::lower_bound(list.entries.begin(), list.entries.end(), entry);
+    if (found != list.entries.end() && *found == entry) {
       ++kept;
+      is_stored[static_cast<size_t>(found - list.entries.begin())] = true;
+    } else if (on_difference_) {
+      on_difference_(/*added=*/false, row.key, row.value);
     }
     return absl::OkStatus();
   }));
+  for (size_t i = 0; on_difference_ && i < is_stored.size(); ++i) {
+    if (!is_stored[i])
+      on_difference_(/*added=*/true, list.entries[i].first, list.entries[i].second);
+  }
   change.set_entries_before(before);
   change.set_added(list.entries.size() - kept);
   change.set_removed(before - kept);
@@ -262,21 +280,17 @@ absl::Status ListLoad::EndDomain() {
   HOLDFAST_ASSIGN_OR_RETURN(const admin::RecipientListChange change, Compare(list));
   const bool changed = change.added() + change.removed() > 0 || change.first_list() != list.deleted;
   CountListChange(change, changed, response_);
-  std::optional<std::string> warning =
-      ShrinkWarning(domain_, change.entries_before(), entries.size());
+  absl::Status warning = CheckShrinking(domain_, change.entries_before(), entries.size());
   const bool is_large = lists::IsLargeLoss(change.removed(), change.entries_before());
-  if (aliases_ && list.deleted && !is_large) warning.reset();
+  if (aliases_ && list.deleted && !is_large) warning = absl::OkStatus();
   // The targets of all aliases may change for good reasons.
-  if (!warning && !aliases_ && is_large && change.removed() == change.entries_before()) {
-    warning =
-        format("every address in the list of {} would be replaced; use --force if this is intended",
-               domain_);
+  if (warning.ok() && !aliases_ && is_large && change.removed() == change.entries_before()) {
+    warning = NeedsForce(format("every address in the list of {} would be replaced", domain_));
   }
   if (changed && change.first_list() && entries.empty() && !aliases_) {
-    warning =
-        format("an empty list refuses all mail for {}; use --force if this is intended", domain_);
+    warning = NeedsForce(format("an empty list refuses all mail for {}", domain_));
   }
-  if (warning && !force_) AddHostedProblem(response_, domain_, *warning, 0, /*needs_force=*/true);
+  if (!warning.ok() && !force_) AddHostedProblem(response_, domain_, warning);
   if (changed && list.deleted) {
     deleted_.push_back(domain_);
   } else if (changed && !dry_run_ && response_->problem_count() == 0) {
@@ -319,11 +333,11 @@ absl::Status ListLoad::CheckExpansions() {
       HOLDFAST_ASSIGN_OR_RETURN(const std::optional<std::string> unlisted,
                                 FindUnlistedTarget(*found, *policy_, tables_.reader()));
       if (!unlisted) continue;
-      AddHostedProblem(response_, domain,
-                       format("{}: the target {} is not in the recipient list of its domain; add "
-                              "it there first, or use --force",
-                              alias, *unlisted),
-                       0, /*needs_force=*/true);
+      AddHostedProblem(
+          response_, domain,
+          NeedsForceOr(format("{}: the target {} is not in the recipient list of its domain; add "
+                              "it there first",
+                              alias, *unlisted)));
     }
   }
   return absl::OkStatus();
@@ -362,9 +376,8 @@ absl::Status EditRecipients(TableStore& tables, const PolicySnapshot& policy,
                             bool add, admin::RecipientsChangeResponse* response,
                             RecipientVerifier* verifier) {
   if (request.addresses().empty() || request.addresses_size() > kEditedAddressesMax) {
-    return MakeStatus(absl::StatusCode::kInvalidArgument,
-                      "expected 1 to {} addresses; use `holdfast recipients import` for more",
-                      kEditedAddressesMax);
+    return WithCliHint(InvalidInput("addresses", "expected 1 to {} addresses", kEditedAddressesMax),
+                       "; use `holdfast recipients import` for more");
   }
   TableBatch batch;
   const auto edited = ReadEditedAddresses(policy, request, response);
@@ -373,16 +386,16 @@ absl::Status EditRecipients(TableStore& tables, const PolicySnapshot& policy,
                               EditList(tables.reader(), domain, keys, add, &batch));
     CountListChange(change, change.added() + change.removed() > 0, response);
     const uint64_t before = change.entries_before();
-    std::optional<std::string> warning = ShrinkWarning(domain, before, before - change.removed());
+    absl::Status warning = CheckShrinking(domain, before, before - change.removed());
     if (change.first_list() &&
         policy.Hosted(domain)->profile->verify == RecipientVerification::kListOnly) {
-      warning = format(
-          "{} has no recipient list yet, so all its other addresses would be refused; "
-          "load the whole list, or use --force",
-          domain);
+      warning = NeedsForceOr(
+          format("{} has no recipient list yet, so all its other addresses would be refused; "
+                 "load the whole list",
+                 domain));
     }
-    if (warning && !request.force()) {
-      AddHostedProblem(response, domain, *warning, 0, /*needs_force=*/true);
+    if (!warning.ok() && !request.force()) {
+      AddHostedProblem(response, domain, warning);
     }
   }
   if (response->problem_count() > 0) return absl::OkStatus();

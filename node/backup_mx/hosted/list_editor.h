@@ -17,6 +17,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -43,6 +44,10 @@ class ListLoad {
   // Reads only the options of `first`, not its lists.
   ListLoad(TableStore& tables, std::shared_ptr<const PolicySnapshot> policy, HostedCall call,
            const admin::RecipientsLoadRequest& first, admin::RecipientsChangeResponse* response);
+
+  // Has the load report each row that it would add or remove. Call it before Add().
+  using Difference = std::function<void(bool added, std::string_view key, std::string_view value)>;
+  void OnDifference(Difference visit) { on_difference_ = std::move(visit); }
 
   absl::Status Add(const admin::RecipientList& list);
   // Switches to the new lists, unless this is a dry run or there are problems.
@@ -72,6 +77,7 @@ class ListLoad {
   const std::string_view table_;
   admin::RecipientsChangeResponse* const response_;
 
+  Difference on_difference_;
   TableLoad load_;
   std::optional<std::string> written_;  // The domain of the previous Add(), as given.
   std::string domain_;                  // Its name; empty if it is not usable.

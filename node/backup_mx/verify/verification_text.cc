@@ -11,8 +11,8 @@ std::string VerifiedTimeText(absl::Time time) {
 
 std::string CatchAllNote(const VerificationFacts& domain) {
   return format(
-      "The primary {} accepts every address of {}, so no address can be verified or learned. Load "
-      "a list with `holdfast recipients import`.",
+      "The primary {} accepts every address of {}, so no address can be verified or learned. "
+      "Import a recipient list.",
       domain.primary, domain.name);
 }
 
@@ -116,7 +116,7 @@ std::vector<std::string> VerificationNotes(const VerificationFacts& domain, uint
   if (has_list) return {};
   return {format(
       "Only addresses that were seen here are verified ({} so far), and a backup MX sees little "
-      "mail while the primary works. Load a list with `holdfast recipients import`.",
+      "mail while the primary works. Import a recipient list.",
       confirmed)};
 }
 

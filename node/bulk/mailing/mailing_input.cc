@@ -10,7 +10,9 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/bulk/mailing/mailings.h"
+#include "node/common/error_detail.h"
 #include "node/inbound/api/json.h"
+#include "node/outbound/render/templated_mail.h"
 #include "queue/state/mailings.h"
 #include "smtp/compose/field_values.h"
 #include "smtp/compose/variables.h"
@@ -121,6 +123,22 @@ absl::StatusOr<command::MailingRecipient> StoredRecipientOf(const smtp::MessageT
   HOLDFAST_RETURN_IF_ERROR(CheckMailingMetadata(given.metadata()));
   stored.set_metadata(given.metadata());
   return stored;
+}
+
+// Whether the stream is at fault, not the list. A row may have its own URL, and a section may test
+// for one, so the template alone does not tell.
+bool LacksOnlyUnsubscribeUrl(const smtp::MessageTemplate& compiled,
+                             const RequestRecipients& recipients, const RecipientRules& rules) {
+  if (!rules.unsubscribe_url.empty() || !compiled.uses_unsubscribe_url()) return false;
+  std::string key;
+  size_t steps = 0;
+  const auto passes = [&](const admin::MailingRecipient& one, std::string_view url) {
+    return StoredRecipientOf(compiled, one, url, rules.message_bytes_max, &key, &steps).ok();
+  };
+  return std::any_of(recipients.begin(), recipients.end(), [&](const auto& one) {
+    return steps < kRequestStepsMax && passes(one, "https://unsubscribe.invalid/") &&
+           !passes(one, "");
+  });
 }
 
 absl::StatusOr<int64_t> MailingMicros(std::string_view field,
@@ -241,11 +259,27 @@ absl::StatusOr<StoredRecipients> CheckMailingRecipients(const smtp::MessageTempl
   }
   response->set_valid(static_cast<uint32_t>(valid.size()));
   if (response->invalid() == 0 || (rules.skip_invalid && !valid.empty())) return valid;
+  if (valid.empty() && LacksOnlyUnsubscribeUrl(compiled, recipients, rules)) {
+    return InvalidInput("stream",
+                        "the template has an unsubscribe link, but there is no unsubscribe URL; "
+                        "set unsubscribe_url in the stream's policy");
+  }
   response->set_refused(true);
   const admin::MailingProblem& first = response->problems(0);
   return MakeStatus(absl::StatusCode::kInvalidArgument,
                     "{} of {} recipients cannot be sent to; the first has index {}: {}",
                     response->invalid(), recipients.size(), first.index(), first.text());
+}
+
+absl::Status PreviewMailing(const smtp::MessageTemplate& compiled,
+                            const command::MailingRecipient& to, const smtp::HeaderEdits& edits,
+                            std::string_view unsubscribe_url, absl::Time now,
+                            admin::MailingResponse* response) {
+  const TemplatedMail mail{"", to.address(), to.variables(), "", now, edits};
+  HOLDFAST_ASSIGN_OR_RETURN(const smtp::RenderedMessage message,
+                            RenderMail(compiled, mail, unsubscribe_url));
+  response->set_preview(message.Joined());
+  return absl::OkStatus();
 }
 
 std::vector<StoredRecipients> SplitIntoBatches(StoredRecipients recipients) {

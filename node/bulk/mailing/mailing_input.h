@@ -18,6 +18,7 @@
 #include "proto/command.pb.h"
 #include "proto/mailing.pb.h"
 #include "smtp/compose/message_template.h"
+#include "smtp/mime/header_edits.h"
 
 namespace holdfast::node {
 
@@ -59,6 +60,12 @@ absl::StatusOr<StoredRecipients> CheckMailingRecipients(const smtp::MessageTempl
                                                         const RequestRecipients& recipients,
                                                         const RecipientRules& rules,
                                                         admin::MailingResponse* response);
+
+// Sets the response's `preview`. The URL gets no token, so it cannot unsubscribe anybody.
+absl::Status PreviewMailing(const smtp::MessageTemplate& compiled,
+                            const command::MailingRecipient& to, const smtp::HeaderEdits& edits,
+                            std::string_view unsubscribe_url, absl::Time now,
+                            admin::MailingResponse* response);
 
 // Divides the recipients of one request, so that several groups deliver them.
 std::vector<StoredRecipients> SplitIntoBatches(StoredRecipients recipients);

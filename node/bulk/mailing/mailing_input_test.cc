@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/text.h"
+#include "node/common/error_detail.h"
 
 namespace holdfast::node {
 namespace {
@@ -43,6 +44,22 @@ TEST(MailingInputTest, InvalidRowsRefuseTheRequestUnlessTheyAreSkipped) {
   EXPECT_EQ(format("{} {} {}", skipped.valid(), skipped.duplicates(), skipped.invalid()), "1 1 5");
   EXPECT_EQ(stored->at(0).address(), "Anna@xn--bcher-kva.example");
   EXPECT_FALSE(stored->at(0).smtputf8());
+}
+
+TEST(MailingInputTest, AMissingUnsubscribeUrlIsOneErrorOfTheStream) {
+  admin::MailingContent content;
+  content.set_from("news@shop.example");
+  content.set_text("{{unsubscribe_url}}");
+  const smtp::MessageTemplate compiled = CompileMailing(content).value();
+  RequestRecipients given;
+  AddGivenRecipient(given, "no address");
+  AddGivenRecipient(given, "a@x.test");
+  admin::MailingResponse response;
+  EXPECT_EQ(DetailOf(CheckMailingRecipients(compiled, given, {}, &response).status()).field(),
+            "stream");
+  EXPECT_FALSE(response.refused());
+  AddGivenRecipient(given, "own@x.test", R"({"unsubscribe_url":"https://x.test/u"})");
+  EXPECT_TRUE(CheckMailingRecipients(compiled, given, {"", true}, &response).ok());
 }
 
 TEST(MailingInputTest, VariablesCountAgainstTheSizeLimit) {

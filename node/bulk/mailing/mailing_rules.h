@@ -26,6 +26,7 @@ class MailingRules {
   // The addresses in MAIL FROM and in From.
   const smtp::Path& sender() const { return message_.sender ? *message_.sender : from_; }
   const smtp::Path& from() const { return message_.header.from.empty() ? from_ : sender(); }
+  const smtp::HeaderEdits& header_edits() const { return message_.header; }
   void AddTo(command::Envelope* envelope) const;
   // kInvalidArgument: a rule rejects it.
   absl::Status ApplyTo(command::MailingRecipient* recipient) const;

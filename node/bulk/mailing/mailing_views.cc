@@ -7,6 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "queue/dsn/explain.h"
 
 namespace holdfast::node {
 namespace {
@@ -182,7 +183,8 @@ admin::MailingFailure MailingFailureOf(const queue::rows::FailureRow& row) {
   failure.set_outcome(absl::AsciiStrToLower(queue::rows::RecipientRow::End_Name(row.end())));
   failure.set_reason(row.reason());
   std::string reply = row.text();
-  if (!reply.starts_with(row.enhanced())) reply = format("{} {}", row.enhanced(), reply);
+  if (!reply.starts_with(row.enhanced()) && !queue::BeginsWithStatus(reply))
+    reply = format("{} {}", row.enhanced(), reply);
   if (row.code() != 0) reply = format("{} {}", row.code(), reply);
   failure.set_reply(std::string(Trimmed(reply)));
   failure.set_queue_id(row.queue_id());

@@ -7,6 +7,7 @@
 #include "base/awaited.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "node/common/error_detail.h"
 #include "node/config/config_values.h"
 #include "node/config/pool_settings.h"
 #include "node/outbound/pools/source_usage.h"
@@ -21,14 +22,18 @@ namespace {
 constexpr size_t kWaitingDomainChecksMax = 8;
 constexpr absl::Duration kDomainCheckWaitMax = absl::Seconds(5);
 
+absl::Status DomainWarning(const std::string& text, const std::string& domain) {
+  return WithRemedy(absl::FailedPreconditionError(MendUtf8(text)), {"domain check", {domain}});
+}
+
 }  // namespace
 
 MailingWarnings::MailingWarnings(const MailingParts& parts)
     : parts_(parts), checks_("hf-mailing-dns", kWaitingDomainChecksMax) {}
 
-std::vector<std::string> MailingWarnings::OfDomain(const std::string& domain,
-                                                   const StreamSettings& stream,
-                                                   absl::Time deadline) {
+std::vector<absl::Status> MailingWarnings::OfDomain(const std::string& domain,
+                                                    const StreamSettings& stream,
+                                                    absl::Time deadline) {
   using Result = absl::StatusOr<DomainReports>;
   const Awaited<Result> checked;
   const std::string& returns = stream.return_domain;
@@ -41,10 +46,11 @@ std::vector<std::string> MailingWarnings::OfDomain(const std::string& domain,
   const Result reports = checked.Wait(is_posted ? wait : absl::ZeroDuration())
                              .value_or(absl::UnavailableError("DNS did not answer in time"));
   if (!reports.ok()) {
-    return {format("the sending domain {0} was not checked: {1}; run `holdfast domain check {0}`",
-                   domain, Message(reports.status()))};
+    return {DomainWarning(
+        format("the sending domain {} was not checked: {}", domain, Message(reports.status())),
+        domain)};
   }
-  std::vector<std::string> warnings;
+  std::vector<absl::Status> warnings;
   for (const DomainReport& report : reports->domains) {
     for (const Finding& finding : report.findings) {
       const bool is_other_stream =
@@ -52,27 +58,30 @@ std::vector<std::string> MailingWarnings::OfDomain(const std::string& domain,
       if (finding.verdict == Verdict::kOk || is_other_stream) continue;
       if (!finding.return_domain.empty() && finding.subject != "DMARC") {
         if (report.domain != returns) continue;
-        warnings.push_back(MendUtf8(format("{} of the {}; see `holdfast domain check {}`",
-                                           finding.subject, finding.text, returns)));
+        warnings.push_back(
+            DomainWarning(format("{} of the {}", finding.subject, finding.text), returns));
         continue;
       }
       const bool is_required =
           finding.subject == "SPF" || finding.subject == "DKIM" || finding.subject == "DMARC";
       if (!is_required || report.domain != domain) continue;
-      warnings.push_back(MendUtf8(
-          format("{0} of the sending domain {1} {2}: {3}; see `holdfast domain check {1}`",
-                 finding.subject, domain,
+      warnings.push_back(DomainWarning(
+          format("{0} of the sending domain {1} {2}: {3}", finding.subject, domain,
                  finding.verdict == Verdict::kUnknown ? "is not verified" : "fails its check",
-                 finding.text)));
+                 finding.text),
+          domain));
     }
   }
   const bool is_third_party = names.size() > 1 && !returns.ends_with(format(".{}", domain));
   if (stream.bulk && is_third_party &&
       FindSigningKey(*parts_.records.Current(), returns) == nullptr) {
-    warnings.push_back(
-        format("the return domain {0} has no active DKIM key, so receivers send no complaints to "
-               "its CFBL address; run `holdfast dkim add {0}`",
-               returns));
+    warnings.push_back(WithRemedy(
+        MakeStatus(
+            absl::StatusCode::kFailedPrecondition,
+            "the return domain {} has no active DKIM key, so receivers send no complaints to "
+            "its CFBL address",
+            returns),
+        {"dkim add", {returns}}, "; run {}"));
   }
   return warnings;
 }
@@ -156,8 +165,12 @@ absl::Status MailingWarnings::FindSuppressed(const std::string& user, const Stre
       found.set_user(other->owner);
     }
     if (is_single && own != rows.end()) {
-      found.set_reason(format("{0} is suppressed ({1}); see `holdfast suppression show {0}`",
-                              one.address(), ToString(own->reason)));
+      const absl::Status why =
+          WithRemedy(MakeStatus(absl::StatusCode::kFailedPrecondition, "{} is suppressed ({})",
+                                one.address(), ToString(own->reason)),
+                     {"suppression show", {one.address()}});
+      found.set_reason(std::string(Message(why)));
+      *found.mutable_detail() = DetailOf(why);
     } else if (is_single && policy->Suppressed(one.address()) != nullptr) {
       found.set_reason(format("{} is in the policy's suppressions", one.address()));
     }

@@ -21,8 +21,8 @@ class MailingWarnings {
   explicit MailingWarnings(const MailingParts& parts);
 
   // `domain`: that of the From address, in A-labels. The stream's return domain is checked too.
-  std::vector<std::string> OfDomain(const std::string& domain, const StreamSettings& stream,
-                                    absl::Time deadline);
+  std::vector<absl::Status> OfDomain(const std::string& domain, const StreamSettings& stream,
+                                     absl::Time deadline);
   // These return an empty string if there is nothing to warn of.
   static std::string OfUnsubscribing(const smtp::MessageTemplate& compiled,
                                      const StreamSettings& stream);

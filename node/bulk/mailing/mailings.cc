@@ -17,6 +17,7 @@
 #include "node/bulk/mailing/mailing_views.h"
 #include "node/bulk/mailing/mailing_warnings.h"
 #include "node/common/campaign_id.h"
+#include "node/common/error_detail.h"
 #include "node/inbound/streams/streams.h"
 #include "node/security/auth/users.h"
 
@@ -349,25 +350,28 @@ absl::Status MailingWrite::Warn(const admin::CreateMailingRequest& request,
   }
   const std::string dead_link = warnings.OfDeadLink(compiled, owner_.stream);
   if (!dead_link.empty() && !request.allow_dead_link()) {
-    return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                      "{}, or send anyway with --allow-dead-link", dead_link);
+    return WithOverride(absl::FailedPreconditionError(dead_link), "allow_dead_link",
+                        ", or send anyway with --allow-dead-link");
   }
   if (request.no_warnings()) return absl::OkStatus();
-  std::vector<std::string> found =
-      warnings.OfDomain(owner_.sender.domain_key, owner_.stream, caller_.deadline);
-  found.push_back(dead_link);
-  found.push_back(ForeignTagsWarning(request.content()));
-  found.push_back(MailingWarnings::OfUnsubscribing(compiled, owner_.stream));
-  found.push_back(
-      warnings.OfWarmUp(owner_.stream, recipients, request.expected_recipients(), times));
-  if (owner_.user.empty() && !owner_.stream.users.empty()) {
-    found.push_back(
-        format("the mailing has no user, so it also goes to those who unsubscribed from the mail "
-               "of {0}; use --user {0}",
-               *owner_.stream.users.begin()));
+  for (const absl::Status& one :
+       warnings.OfDomain(owner_.sender.domain_key, owner_.stream, caller_.deadline))
+    AddWarning(one, &response_);
+  for (const std::string& text :
+       {dead_link, ForeignTagsWarning(request.content()),
+        MailingWarnings::OfUnsubscribing(compiled, owner_.stream),
+        warnings.OfWarmUp(owner_.stream, recipients, request.expected_recipients(), times)}) {
+    if (!text.empty()) AddWarning(absl::FailedPreconditionError(text), &response_);
   }
-  std::erase(found, "");
-  response_.mutable_warnings()->Assign(found.begin(), found.end());
+  if (owner_.user.empty() && !owner_.stream.users.empty()) {
+    const std::string& user = *owner_.stream.users.begin();
+    const absl::Status unowned = InvalidInput(
+        "user",
+        "the mailing has no user, so it also goes to those who unsubscribed from the mail of {}",
+        user);
+    AddWarning(WithCliHint(unowned, "; use --user " + user), &response_);
+  }
+  if (caller_.user) response_.clear_warning_details();
   return absl::OkStatus();
 }
 
@@ -410,6 +414,9 @@ absl::Status MailingWrite::Create(const admin::CreateMailingRequest& given,
   }
   HOLDFAST_RETURN_IF_ERROR(Warn(request, compiled, recipients, times, warnings));
   if (request.dry_run()) {
+    if (request.preview() && !recipients.empty())
+      return PreviewMailing(compiled, recipients.front(), owner_.rules->header_edits(),
+                            owner_.stream.unsubscribe_url, parts_.clock.Now(), &response_);
     HOLDFAST_RETURN_IF_ERROR(CheckLimitNow(request.total_recipients()));
     return CheckLimit(recipients.size());
   }

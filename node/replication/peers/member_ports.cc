@@ -38,6 +38,7 @@ peer_call::Ports PortsOf(const NodeSettings& settings) {
     port.set_port(address.port);
     port.set_tls(tls);
     port.set_proxied(proxied);
+    return &port;
   };
   const auto add_http = [&add](PortUse use, const HttpEndpointSettings& http) {
     for (const SocketAddress& one : ExpandDualStack(http.address)) {
@@ -45,11 +46,13 @@ peer_call::Ports PortsOf(const NodeSettings& settings) {
     }
   };
   for (const ListenerSettings& one : settings.listeners) {
-    const bool tls = one.tls != ListenerTls::kNone;
-    const bool proxied = !one.proxy_from.empty();
-    if (one.mx) add(Port::MX, one.address, tls, proxied);
-    if (one.submission) add(Port::SUBMISSION, one.address, tls, proxied);
-    if (one.trusted) add(Port::TRUSTED, one.address, tls, proxied);
+    const auto add_smtp = [&](PortUse use) {
+      add(use, one.address, one.tls != ListenerTls::kNone, !one.proxy_from.empty())
+          ->set_implicit_tls(one.tls == ListenerTls::kImplicit);
+    };
+    if (one.mx) add_smtp(Port::MX);
+    if (one.submission) add_smtp(Port::SUBMISSION);
+    if (one.trusted) add_smtp(Port::TRUSTED);
   }
   if (settings.api) add_http(Port::API, *settings.api);
   if (settings.console) add_http(Port::CONSOLE, *settings.console);

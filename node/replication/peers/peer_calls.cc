@@ -191,6 +191,7 @@ absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
     case peer_call::Request::kTunnel:
     case peer_call::Request::kDialogues:
     case peer_call::Request::kScrub:
+    case peer_call::Request::kMaintain:
     case peer_call::Request::kRejections:
     case peer_call::Request::kInspect:
     case peer_call::Request::kFigures:
@@ -263,6 +264,7 @@ absl::StatusOr<peer_call::Answer> DecodeAnswer(std::string_view bytes) {
     case peer_call::Answer::kTrustNews:
     case peer_call::Answer::kDialogues:
     case peer_call::Answer::kScrub:
+    case peer_call::Answer::kMaintain:
     case peer_call::Answer::kRejections:
     case peer_call::Answer::kInspect:
     case peer_call::Answer::kFigures:

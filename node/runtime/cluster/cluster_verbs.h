@@ -47,6 +47,7 @@ class ClusterVerbs {
     std::function<void(bool)> pause_listener;
     std::function<size_t()> sessions;
     uint16_t admin_port = 0;  // 0: none.
+    peer_call::Ports ports = {};
   };
 
   explicit ClusterVerbs(const Parts& parts) : parts_(parts) {}

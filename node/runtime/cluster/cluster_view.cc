@@ -2,11 +2,30 @@
 
 #include <algorithm>
 
+#include "node/replication/peers/member_ports.h"
 #include "node/runtime/cluster/leader_balance.h"
 #include "node/runtime/cluster/replication_faults.h"
 
 namespace holdfast::node {
 namespace {
+
+void FillListeners(const peer_call::Ports& ports, admin::ClusterNode* node) {
+  for (const peer_call::Port& port : ports.all()) {
+    if (port.use() != peer_call::Port::MX && port.use() != peer_call::Port::SUBMISSION) continue;
+    admin::NodeListener& listener = *node->add_listeners();
+    listener.set_submission(port.use() == peer_call::Port::SUBMISSION);
+    listener.set_ip(port.ip());
+    listener.set_port(port.port());
+    listener.set_proxied(port.proxied());
+    listener.set_local(!IsExposed(port));
+    if (!port.tls()) {
+      listener.set_tls(admin::NodeListener::NONE);
+    } else if (port.has_implicit_tls()) {
+      listener.set_tls(port.implicit_tls() ? admin::NodeListener::IMPLICIT
+                                           : admin::NodeListener::STARTTLS);
+    }
+  }
+}
 
 void SetMicros(int64_t micros, google::protobuf::Timestamp* out) {
   out->set_seconds(micros / 1'000'000);
@@ -37,6 +56,7 @@ void FillFromBeat(const peer_call::Beat& beat, admin::ClusterNode* node) {
   node->set_store_only(beat.store_only());
   node->set_store_damaged(beat.fitness().store_damaged());
   node->set_admin_port(beat.admin_port());
+  FillListeners(beat.ports(), node);
   node->set_load_reason(beat.fitness().load_reason());
   node->set_clock_off(beat.fitness().clock_off());
   node->set_cannot_lead(beat.fitness().cannot_lead());
