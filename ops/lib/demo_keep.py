@@ -61,11 +61,12 @@ def _supervise(sample: sample_cluster.SampleCluster, signals: list[int]) -> None
         for number, node in enumerate(sample.nodes, 1):
             if signals or node.process.poll() is None:
                 continue
-            if number not in down_since:
+            asked = node.process.returncode == sample_cluster.RESTART_EXIT_CODE
+            if number not in down_since and not asked:
                 down_since[number] = time.monotonic()
                 print(f"node {number} is down; press Enter to restart it", flush=True)
-            if pressed or time.monotonic() - down_since[number] >= RESTART_SECONDS:
-                del down_since[number]
+            if asked or pressed or time.monotonic() - down_since[number] >= RESTART_SECONDS:
+                down_since.pop(number, None)
                 node.spawn()
                 print(f"node {number} was restarted with pid {node.process.pid}", flush=True)
 

@@ -28,6 +28,7 @@ import sample_statistics
 from sample_mail import SHOP
 
 SECONDS = 60
+RESTART_EXIT_CODE = 75  # The caller must then spawn the node again, as its supervisor.
 UNTRUSTED_ADDRESS = "127.0.9.9"
 THROTTLED = "slowmail.example"  # Defers all mail.
 PAUSED = "oldmail.example"  # By an operator.
@@ -94,7 +95,8 @@ class SampleCluster:
         resolver = f'resolver {{ forwarders: "127.0.0.1:{self.servers.dns_port}" trust_anchor_file: "off" }}\n'
         tls = f'tls {{ certificate_file: "{self._pem}" key_file: "{self._pem}" }}\n'
         return harness.NodeOptions(routes=routes, retry_waits=("3s", "1m", "10m"), expiry="5d",
-                                   policy_extra=POLICY + milter, environment={"SSL_CERT_FILE": self._pem},
+                                   policy_extra=POLICY + milter,
+                                   environment={"SSL_CERT_FILE": self._pem, "HOLDFAST_SUPERVISED": "1"},
                                    node_extra=f'secrets_key_file: "{key}"\n{resolver}{tls}{node_extra}')
 
     def _cli(self, *arguments: str, text: str | None = None) -> str:

@@ -1,6 +1,7 @@
 // The nodes that console.py has started, as a story reaches them without the browser.
 import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -18,6 +19,13 @@ export class Cluster {
     const run = promisify(execFile)(this.holdfast, ["--socket", node.socket, ...words]);
     run.child.stdin.end(input);
     return (await run).stdout;
+  }
+
+  /** It changes when the node restarts. */
+  pidOf(node) {
+    const pid = Number(readFileSync(node.pidFile, "utf8"));
+    if (!pid) throw new Error(`${node.pidFile} is empty`);
+    return pid;
   }
 
   async json(...words) {

@@ -31,8 +31,17 @@ def serve(stack, port, command, directory):
     cases.wait_until(listens, 60, f"{command} listens")
 
 
-def start_nginx(stack, folder, nodes, sources):
-    """Returns the console's URL. Node 3 serves it for as long as it runs, and then node 1."""
+def start_empty_node(stack, folder, servers):
+    """A node without a policy or a secrets key, which resolves names at the sample's DNS server."""
+    resolver = f'resolver {{ forwarders: "127.0.0.1:{servers.dns_port}" trust_anchor_file: "off" }}'
+    key = f'secrets_key_file: "{folder}/secrets.key"\n'
+    node = stack.enter_context(harness.Node(harness.NodeOptions(policy_file=False, node_extra=key + resolver)))
+    node.start()
+    return node
+
+
+def start_nginx(stack, folder, nodes, empty, sources):
+    """Returns the console's URL. Node 3 serves it for as long as it runs, and then node 1; `empty` is below it."""
     files = "nodes"
     if sources:
         port = harness.free_port()
@@ -52,11 +61,26 @@ def start_nginx(stack, folder, nodes, sources):
             proxy_set_header X-Forwarded-For $remote_addr;
             location /mail/ {{ proxy_pass http://{files}/; }}
             location /mail/rpc/ {{ proxy_pass http://nodes/rpc/; }}
+            location /mail/empty/ {{ proxy_pass http://{files}/; }}
+            location /mail/empty/rpc/ {{ proxy_pass http://127.0.0.1:{empty.http_port}/rpc/; }}
           }}
         }}""")
     nginx = unpacked.find("holdfast-unpacked/nginx/usr/sbin/nginx")
     serve(stack, port, [nginx, "-p", folder, "-c", "nginx.conf", "-e", "nginx.log"], folder)
     return f"http://127.0.0.1:{port}/mail/"
+
+
+def supervise(nodes, stories):
+    """Starts the nodes that exit for a restart, until the stories end. Returns their exit code."""
+    started = nodes
+    while True:
+        for node in started:
+            (node.directory / "pid").write_text(str(node.process.pid))
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            return stories.wait(0.2)
+        started = [node for node in nodes if node.process.poll() == sample_cluster.RESTART_EXIT_CODE]
+        for node in started:
+            node.spawn()
 
 
 def main():
@@ -72,15 +96,24 @@ def main():
     chromium = shutil.which("chromium-headless-shell") or sys.exit("there is no chromium: run ops/dev setup test")
     with sample_cluster.running() as sample, contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-browser-", dir="/tmp")))
+        empty = start_empty_node(stack, folder, sample.servers)
+        url = start_nginx(stack, folder, sample.nodes, empty, options.sources)
         settings = vars(options) | {
-            "url": start_nginx(stack, folder, sample.nodes, options.sources),
+            "url": url,
+            "empty": {"url": f"{url}empty/", "provider": sample.servers.add_host("smtp.provider.example"),
+                      "nodes": [{"url": f"http://127.0.0.1:{empty.http_port}/", "socket": str(empty.socket),
+                                 "smtpPort": empty.smtp_port}]},
             "chromium": chromium,
             "holdfast": str(harness.find_binary("ops/cli/holdfast")),
             "smtpPassword": sample.password,
+            "provider": sample.servers.add_host("smtp.fernway.example", sample.password),
             "nodes": [{"url": f"http://127.0.0.1:{node.http_port}/", "socket": str(node.socket),
-                       "smtpPort": node.smtp_port, "pid": node.process.pid} for node in sample.nodes]}
-        return subprocess.run(["node", HERE / "run.mjs"], input=json.dumps(settings), text=True, check=False,
-                              env=npm.environment() | {"HOME": str(folder), "TMPDIR": str(folder)}).returncode
+                       "smtpPort": node.smtp_port, "pidFile": str(node.directory / "pid")} for node in sample.nodes]}
+        with subprocess.Popen(["node", HERE / "run.mjs"], stdin=subprocess.PIPE, text=True,
+                              env=npm.environment() | {"HOME": str(folder), "TMPDIR": str(folder)}) as stories:
+            with stories.stdin:
+                json.dump(settings, stories.stdin)
+            return supervise(sample.nodes, stories)
 
 
 if __name__ == "__main__":

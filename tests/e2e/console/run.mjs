@@ -82,7 +82,7 @@ async function auditView(name, view) {
 }
 
 async function kill(node) {
-  process.kill(node.pid, "SIGKILL");
+  process.kill(cluster.pidOf(node), "SIGKILL");
   await cluster.until(
     () =>
       fetch(node.url).then(

@@ -1,4 +1,4 @@
-// Logins, administrators, senders and sending domains.
+// Logins, administrators and sending domains.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 
@@ -8,13 +8,6 @@ function totp(secret, secondsAhead = 0) {
   const now = `--now=@${Math.floor(Date.now() / 1000) + secondsAhead}`;
   return execFileSync("oathtool", ["--totp", "--base32", now, secret], { encoding: "utf8" }).trim();
 }
-
-/** Sends as a user, to a domain whose mail stays queued. */
-const sendAs = (cluster, user, pass) =>
-  cluster.send(
-    { to: "jane@parked.example" },
-    { auth: { user, pass }, ignoreTLS: false, tls: { rejectUnauthorized: false } },
-  );
 
 export const stories = {
   async "invitation and login with TOTP as help desk"({ user }) {
@@ -78,46 +71,6 @@ export const stories = {
     await root.page.goto(url);
     await root.sees(/already used/);
     await root.audit();
-  },
-
-  async "add a sender and limit it"({ user, cluster }) {
-    await user.open("senders");
-    await user.click("Add user");
-    await user.fill("Name", "scanner");
-    await user.fill("May send as", "scans@fernway.example");
-    await user.click("Add user");
-    const password = await user.copied("password");
-    await user.open("senders?name=scanner");
-    await user.click("Edit");
-    await user.fill("Rate limit", "50/1h");
-    await user.click("Save");
-    await user.sees("0 of 50 in 1h");
-    await cluster.catchUp();
-    assert.match((await sendAs(cluster, "scanner", password)).reply, /^55\d .*shop@fernway/);
-  },
-
-  async "stop a sender and hold its mail"({ user, cluster }) {
-    await cluster.cli("user", "add", "kiosk", "--password-stdin", { input: PASSWORD });
-    await cluster.cli("destination", "pause", "parked.example", "--for", "1h", "--reason", "story");
-    const send = () => sendAs(cluster, "kiosk", PASSWORD);
-    assert.ok((await send()).id);
-    await cluster.catchUp();
-    await user.go("Senders");
-    await user.click("Suspend", user.row("kiosk"));
-    await user.sees("(now 1 message)");
-    assert.ok((await send()).id);
-    await user.fill("Reason", "phished");
-    await user.click("Suspend");
-    await user.sees("Suspended kiosk, and held 2 messages.");
-    const held = await cluster.cli("queue", "list", "--user", "kiosk", "--state", "held");
-    assert.equal(held.match(/^[0-9A-Z]{16} /gm).length, 2);
-    await user.go("Audit log");
-    await user.sees("web:olivia", user.row("phished"));
-    await cluster.catchUp();
-    assert.equal((await send()).id, undefined);
-    await cluster.cli("queue", "remove", "--user", "kiosk", "--purge", "--reason", "story");
-    await cluster.cli("destination", "resume", "parked.example");
-    await cluster.cli("user", "remove", "kiosk");
   },
 
   async "add a sending domain and copy its DNS record"({ user, cluster }) {
@@ -258,4 +211,4 @@ export const dialogs = {
   },
 };
 
-export const views = ["senders?name=shop", "sending-domains?name=fernway-outlet.example"];
+export const views = ["sending-domains?name=fernway-outlet.example"];

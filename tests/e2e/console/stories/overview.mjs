@@ -1,4 +1,4 @@
-// The overview, statistics, doctor, cluster and hosted domains.
+// The overview, statistics and doctor.
 import assert from "node:assert/strict";
 
 const concern = (page, hasText) => page.locator(".concerns > li").filter({ hasText }).first();
@@ -71,64 +71,15 @@ export const stories = {
     await user.click("Run checks");
     await user.sees(/^_dmarc\.fernway-outlet\.example$/);
   },
-
-  async "transfer a group"({ user }) {
-    await user.go("Cluster");
-    await user.click("Transfer", user.row("Queue 12"));
-    await user.click("Transfer");
-    await user.sees(/Node \d leads group 12/);
-  },
-
-  async "host a domain, and remove it"({ user, cluster }) {
-    await user.open("hosted");
-    await user.click("Add domain");
-    await user.fill("Domain", "florist.example");
-    await user.fill(
-      "Primary",
-      (await cluster.json("hosted", "show", "clinic.example")).state.settings.primary,
-    );
-    await user.click("Add");
-    await user.sees("Added florist.example.");
-    await user.open("hosted?domain=florist.example");
-    await user.click("Remove");
-    await user.fill("Type florist.example to confirm", "florist.example");
-    await user.click("Remove");
-    await user.sees("Removed florist.example.");
-    await cluster.catchUp();
-    assert.doesNotMatch(await cluster.cli("hosted", "list"), /florist/);
-  },
-
-  async "add a recipient, and redeliver what the primary has lost"({ user, cluster }) {
-    await user.open("hosted?domain=clinic.example&check=nurse");
-    await user.sees("Rejected:");
-    await user.click("Add addresses");
-    await user.fill("Addresses", "nurse");
-    await user.click("Add");
-    await user.sees("Accepted:");
-    const to = "nurse@clinic.example";
-    await cluster.catchUp();
-    await cluster.send({ to });
-    const deliveries = async () =>
-      (await cluster.cli("events", "--since", "1h", "--types", "delivered")).split(to).length - 1;
-    await cluster.until(deliveries, "the message is delivered");
-    await user.fill("Recipient", to);
-    await user.click("Redeliver");
-    await user.sees("Redeliver 1 message");
-    await user.click("Redeliver");
-    await cluster.until(async () => (await deliveries()) === 2, "it is delivered again");
-  },
 };
 
-export const views = [
-  "statistics?by=destination",
-  "cluster?node=2",
-  "hosted?domain=bakery.example",
-];
+export const views = ["statistics?by=destination"];
 
 export const afterKill = {
   async "a dead node leads to its groups"({ user, page }) {
     await user.click("Show node", concern(page, "no heartbeat"));
     await user.sees("2 of 3");
+    await user.click("Show groups");
     await user.sees("Unreachable", user.row("Control"));
   },
 };

@@ -17,10 +17,10 @@ async function writeMailing(user) {
     From: "news@fernway.example",
     Subject: "Open day, {{first_name}}",
     "Plain text": "Come along.",
-    Sender: "marketing",
+    User: "marketing",
     Stream: "news",
   };
-  for (const [label, text] of Object.entries(fields)) await user.fill(label, text);
+  await user.enter(fields);
 }
 
 async function submitMailing(user, button) {
@@ -36,6 +36,7 @@ export const stories = {
     await user.go("Suppressions");
     await user.click("Lift", user.row(address));
     await user.fill("Reason", "ticket 77");
+    await user.scope.getByText("Equivalent command").click();
     await user.sees("holdfast suppression remove 'o'\\''neil+$x@inbox.example' --everybody");
     await user.click("Lift");
     await user.row(address).waitFor({ state: "hidden" });
@@ -121,23 +122,67 @@ export const stories = {
     await user.go("Webhooks");
     await user.click("Add webhook");
     await user.fill("Name", "desk");
-    await user.fill("URL", (await settingsOf("crm")).url);
-    await user.fill("Events", "bouncd");
+    await user.enter({ URL: "ftp://127.0.0.1/events", Bounced: true });
     await page.keyboard.press("Enter");
-    await user.sees("bouncd", page.getByRole("alert"));
-    await user.fill("Events", "bounced");
+    await user.scope.getByRole("alert").waitFor();
+    await user.fill("URL", (await settingsOf("crm")).url);
     await page.keyboard.press("Enter");
     await user.sees("whsec_");
     await user.click("Done");
     await user.click("desk");
     await user.click("Edit");
-    await user.fill("Stream", "news");
-    await page.keyboard.press("Enter");
+    await user.enter({ Stream: "news" });
+    await user.scope.getByLabel("URL", { exact: true }).press("Enter");
     await cluster.until(
       async () => (await settingsOf("desk"))?.stream === "news",
       "the stream is set",
     );
     assert.deepEqual((await settingsOf("desk")).types, ["bounced"]);
+  },
+};
+
+export const dialogs = {
+  async "preview a mailing for each row; a missing unsubscribe URL is one error"({
+    user,
+    page,
+    cluster,
+  }) {
+    await user.open("new-mailing");
+    await writeMailing(user);
+    await user.enter({
+      Name: "Only previewed",
+      HTML: '<h1>Dear {{first_name}}</h1><p>Our doors open at ten.</p><script>alert(1)</script><img src="https://inbox.example/x">',
+    });
+    await user.click("Preview");
+    const frame = page.frameLocator('iframe[sandbox=""]');
+    await user.sees("Dear Ada", frame);
+    await user.click("Next recipient");
+    await user.sees("Dear Cy", frame);
+    await user.sees("Open day, Cy");
+    await user.sees("Not loaded: 1 remote image.");
+    await user.picture("mailing preview");
+    await user.click("Close dialog");
+    assert.deepEqual(await mailings(cluster, "Only previewed"), []);
+
+    await user.fill("Plain text", "{{unsubscribe_url}}");
+    await user.click("Review and send");
+    await user.sees("no unsubscribe URL");
+    assert.equal((await user.scope.innerText()).match(/no unsubscribe URL/g).length, 1);
+    await user.picture("no unsubscribe URL");
+    await user.click("Edit streams");
+    await page.waitForURL(/settings\?tab=streams/);
+  },
+
+  async "resume and cancel a mailing"({ user, cluster }) {
+    const spring = async () => (await mailings(cluster, "Spring catalogue"))[0];
+    const { id, counts } = await spring();
+    await cluster.cli("mailing", "pause", id);
+    await user.go("Mailings");
+    await user.click("Spring catalogue");
+    await user.submit("Resume");
+    assert.equal((await spring()).state, "scheduled");
+    await user.submit("Cancel mailing", { [`Type ${counts.waiting} to confirm`]: counts.waiting });
+    assert.equal((await spring()).state, "cancelled");
   },
 };
 

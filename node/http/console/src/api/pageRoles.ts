@@ -1,6 +1,7 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 import { Accounts } from "@proto/accounts_pb";
 import { Doctor } from "@proto/doctor_pb";
+import { Hosted } from "@proto/hosted_pb";
 import { Mailings } from "@proto/mailing_pb";
 import { Secrets } from "@proto/secrets_pb";
 import { ApiKeys } from "@proto/users_pb";
@@ -13,6 +14,8 @@ import { useSession } from "./session";
 const METHODS = new Map<string, DescMethod>([
   ["administrators", Accounts.method.accountList],
   ["doctor", Doctor.method.diagnose],
+  ["hosted aliases", Hosted.method.recipientsExport],
+  ["hosted recipients", Hosted.method.recipientsExport],
   ["new-mailing", Mailings.method.createMailing],
   ["policy secrets", Secrets.method.secretList],
   ["senders keys", ApiKeys.method.apiKeyList],

@@ -1,14 +1,14 @@
 import { Admin, type ClusterStatusResponse, NodeState } from "@proto/admin_pb";
-import { useOverview, useRead } from "@/api";
+import { useMayCall, useOverview, useRead } from "@/api";
 import { Headline } from "@/features/overview/Headline";
 import { NodeTable } from "@/features/overview/NodeTable";
-import { useParams } from "@/lib";
-import { Card, Copyable, Facts, Figure, Loaded, Notice, Page, Text } from "@/ui";
+import { here, navigate, useParams } from "@/lib";
+import { Button, Card, Copyable, Facts, Figure, Loaded, Notice, Page, Status, Text } from "@/ui";
 import { Groups } from "./Groups";
 import { NodePanel } from "./NodePanel";
 import "./cluster.css";
 
-function Figures({ cluster: { nodes, groups } }: { cluster: ClusterStatusResponse }) {
+function healthOf({ nodes, groups }: ClusterStatusResponse) {
   const live = nodes.filter(({ state }) => state !== NodeState.SILENT);
   const led = groups.filter(({ leaderNodeId }) =>
     live.some(({ nodeId }) => nodeId === leaderNodeId),
@@ -17,6 +17,12 @@ function Figures({ cluster: { nodes, groups } }: { cluster: ClusterStatusRespons
     ({ members }) =>
       members.length > 0 && members.every((one) => one.active && !one.stalled && !one.storeDamaged),
   );
+  return { live, led, whole };
+}
+
+function Figures({ cluster }: { cluster: ClusterStatusResponse }) {
+  const { nodes, groups } = cluster;
+  const { live, led, whole } = healthOf(cluster);
   const share = (label: string, part: unknown[], all: unknown[], tone: "attention" | "trouble") => (
     <Figure
       label={label}
@@ -29,6 +35,38 @@ function Figures({ cluster: { nodes, groups } }: { cluster: ClusterStatusRespons
       {share("Reachable nodes", live, nodes, "attention")}
       {share("Groups with a leader", led, groups, "trouble")}
       {share("Fully replicated", whole, groups, "attention")}
+    </div>
+  );
+}
+
+function Replication({ cluster }: { cluster: ClusterStatusResponse }) {
+  const open = Boolean(useParams().groups);
+  const total = cluster.groups.length;
+  const degraded = total - healthOf(cluster).whole.length;
+  return (
+    <div style={{ ["--nodes" as string]: cluster.nodes.length }}>
+      <Card
+        title="Replication"
+        note={open && "Each group's leader delivers its mail. Lag is counted in log entries."}
+        actions={
+          <Button
+            aria-expanded={open}
+            onClick={() => navigate(here({ groups: open ? undefined : "all" }), { replace: true })}
+          >
+            {open ? "Hide groups" : "Show groups"}
+          </Button>
+        }
+      >
+        {open ? (
+          <Groups cluster={cluster} />
+        ) : (
+          <Status tone={degraded ? "attention" : "well"}>
+            {degraded
+              ? `A leader or a working replica is missing in ${degraded} of ${total} Raft groups.`
+              : `All ${total} Raft groups have a leader and all their replicas.`}
+          </Status>
+        )}
+      </Card>
     </div>
   );
 }
@@ -67,6 +105,7 @@ export default function ClusterPage() {
   const { node } = useParams();
   const { data: overview } = useOverview();
   const query = useRead(Admin.method.clusterStatus, {}, { every: 2000 });
+  const operates = useMayCall(Admin.method.nodeDrain);
   const { data } = query;
   return (
     <Page
@@ -80,7 +119,7 @@ export default function ClusterPage() {
           </Text>
         )
       }
-      panel={node && data && <NodePanel id={node} nodes={data.nodes} />}
+      panel={node && data && <NodePanel id={node} cluster={data} />}
     >
       <Loaded query={query}>
         {(cluster) => (
@@ -98,15 +137,8 @@ export default function ClusterPage() {
             )}
             <Figures cluster={cluster} />
             {overview && <NodeTable nodes={overview.nodes} selected={node} />}
-            <div style={{ ["--nodes" as string]: cluster.nodes.length }}>
-              <Card
-                title="Replication"
-                note="Each group's leader delivers its mail. Lag is counted in log entries."
-              >
-                <Groups cluster={cluster} />
-              </Card>
-            </div>
-            <Maintenance cluster={cluster} />
+            <Replication cluster={cluster} />
+            {operates && <Maintenance cluster={cluster} />}
           </>
         )}
       </Loaded>

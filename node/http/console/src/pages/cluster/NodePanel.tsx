@@ -1,8 +1,26 @@
-import { type ClusterNode, NodeState } from "@proto/admin_pb";
+import { type ClusterNode, type ClusterStatusResponse, NodeState } from "@proto/admin_pb";
 import { ConcernTarget_Kind as Kind } from "@proto/overview_pb";
 import { useOverview } from "@/api";
+import { RemedyButton } from "@/features/actions/RemedyButton";
 import { bytes, count, duration, href, plural, to } from "@/lib";
-import { Age, Copyable, Empty, Facts, Notice, Panel, Status, Text, TextLink, toneOf } from "@/ui";
+import {
+  Age,
+  Copyable,
+  Empty,
+  Facts,
+  Notice,
+  Panel,
+  Prose,
+  Status,
+  Text,
+  TextLink,
+  toneOf,
+} from "@/ui";
+import { asSentence } from "@/ui/prose";
+import { NodeActions } from "./NodeActions";
+
+/** Remedies that this panel has anyway. */
+const OWN_VERBS = ["node undrain", "node restart", "cluster status", "status"];
 
 /** From its last status heartbeat. */
 function reportedFacts(node: ClusterNode) {
@@ -33,14 +51,18 @@ function Details({ node }: { node: ClusterNode }) {
   const url = look?.consoleUrl ?? "";
   return (
     <>
-      {concerns?.map(({ mood, text, advice, command }) => (
+      {concerns?.map(({ mood, text, advice, remedy }) => (
         <Notice key={text.replace(/\d+/g, "")} tone={toneOf(mood)}>
           <div className="stack tight">
             <strong>
-              <Text>{text}</Text>
+              <Prose>{asSentence(text)}</Prose>
             </strong>
-            {advice && <Text>{advice}</Text>}
-            {command && <Copyable>{command}</Copyable>}
+            {advice && (
+              <p>
+                <Prose>{advice}</Prose>
+              </p>
+            )}
+            {remedy && !OWN_VERBS.includes(remedy.verb) && <RemedyButton remedy={remedy} />}
           </div>
         </Notice>
       ))}
@@ -58,21 +80,27 @@ function Details({ node }: { node: ClusterNode }) {
           ...(node.version && reportedFacts(node)),
         }}
       />
-      {node.state !== NodeState.SILENT && (
-        <div className="stack tight">
-          <p className="soft">To restart it without interrupting mail, run on that node:</p>
-          <Copyable>holdfast node restart</Copyable>
-        </div>
-      )}
     </>
   );
 }
 
-export function NodePanel({ id, nodes }: { id: string; nodes: ClusterNode[] }) {
+export function NodePanel({ id, cluster }: { id: string; cluster: ClusterStatusResponse }) {
+  const { nodes } = cluster;
   const node = nodes.find(({ nodeId }) => String(nodeId) === id);
   return (
     <Panel title={<Text>{`Node ${id}`}</Text>} close={href("cluster")}>
+      {node && nodes.length > 1 && node.state !== NodeState.SILENT && (
+        <NodeActions node={node} serving={node.nodeId === cluster.nodeId} />
+      )}
       {node ? <Details node={node} /> : <Empty title="The cluster has no such node" />}
+      {nodes.length === 1 && (
+        <div className="stack tight">
+          <p className="soft">
+            Clients must wait while the only node restarts. To restart it, run on its machine:
+          </p>
+          <Copyable>holdfast node restart</Copyable>
+        </div>
+      )}
     </Panel>
   );
 }

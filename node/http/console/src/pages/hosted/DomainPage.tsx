@@ -1,10 +1,13 @@
 import { Hosted, type HostedDomainState, type HostedProfile } from "@proto/hosted_pb";
 import { useRead } from "@/api";
+import { RemedyButton } from "@/features/actions/RemedyButton";
 import { QueueButton } from "@/features/queue/QueueButton";
-import { bytes, href, label, plural, to } from "@/lib";
-import { Age, Card, Facts, Loaded, Notice, Page, Text, TextLink, Time } from "@/ui";
+import { bytes, count, href, label, plural, to, useParams } from "@/lib";
+import { Age, Card, Facts, Loaded, Notice, Page, Prose, Tabs, Text, TextLink, Time } from "@/ui";
 import { EditDomain, RemoveDomain } from "./domainActions";
 import { KeptCopies } from "./KeptCopies";
+import { ListTab } from "./ListTab";
+import { MxRecords } from "./MxRecords";
 import { Recipients } from "./Recipients";
 import { StateBadge } from "./StateBadge";
 
@@ -65,7 +68,9 @@ function Settings({ profile, contact }: { profile: HostedProfile; contact?: stri
           Profile: profile.builtIn ? (
             `${profile.name} (built in)`
           ) : (
-            <TextLink href={href("policy")}>{profile.name}</TextLink>
+            <TextLink href={href("settings", { field: "domain_profiles" })}>
+              {profile.name}
+            </TextLink>
           ),
           Contact: contact || "None",
           "Recipient verification": label(profile.verify),
@@ -80,6 +85,7 @@ function Settings({ profile, contact }: { profile: HostedProfile; contact?: stri
 
 export function DomainPage({ name }: { name: string }) {
   const query = useRead(Hosted.method.hostedShow, { domain: name });
+  const { tab } = useParams();
   const state = query.data?.state;
   const domain = state?.settings?.domain ?? name;
   return (
@@ -93,6 +99,7 @@ export function DomainPage({ name }: { name: string }) {
             <a className="button" href={to.audit(domain)}>
               Changes
             </a>
+            <RemedyButton remedy={state.resume} />
             <EditDomain settings={state.settings} />
             <RemoveDomain domain={domain} state={state} />
           </>
@@ -106,15 +113,32 @@ export function DomainPage({ name }: { name: string }) {
             <>
               {notes.map((note) => (
                 <Notice tone={state.primaryState === "up" ? "info" : "attention"} key={note}>
-                  <Text>{note}</Text>
+                  <Prose>{note}</Prose>
                 </Notice>
               ))}
-              <div className="columns">
-                <Delivery domain={domain} state={state} />
-                <Settings profile={profile} contact={state.settings?.contact} />
-                <Recipients domain={domain} state={state} />
-                <KeptCopies domain={domain} keptFor={profile.keepDelivered} />
-              </div>
+              <Tabs
+                tabs={{
+                  "": "Overview",
+                  recipients: `Recipients (${count(state.recipients)})`,
+                  aliases: `Aliases (${count(state.aliases)})`,
+                }}
+                keep={{ domain: name }}
+              />
+              {tab ? (
+                <ListTab key={tab} domain={domain} aliases={tab === "aliases"} />
+              ) : (
+                <>
+                  <div className="columns">
+                    <Delivery domain={domain} state={state} />
+                    <Settings profile={profile} contact={state.settings?.contact} />
+                    <Recipients domain={domain} state={state} />
+                    <KeptCopies domain={domain} keptFor={profile.keepDelivered} />
+                  </div>
+                  <Card title="MX records" note="To publish in the domain's DNS">
+                    <MxRecords domain={domain} />
+                  </Card>
+                </>
+              )}
             </>
           )
         }

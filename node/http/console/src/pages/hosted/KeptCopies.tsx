@@ -4,6 +4,7 @@ import { Kept, KeptSelectionSchema } from "@proto/kept_pb";
 import { RotateCcw } from "lucide-react";
 import { useState } from "react";
 import { useRead } from "@/api";
+import { useMayRedeliverAny } from "@/features/dead-letters/calls";
 import { RedeliverDialog } from "@/features/dead-letters/RedeliverDialog";
 import { bytes, count, fullTime, href, typedTime } from "@/lib";
 import { Button, Card, Facts, Field, Loaded, openDialog, Time } from "@/ui";
@@ -58,6 +59,7 @@ function Redeliver({ domain }: { domain: string }) {
 }
 
 export function KeptCopies({ domain, keptFor }: { domain: string; keptFor: string }) {
+  const mayRedeliver = useMayRedeliverAny();
   const query = useRead(
     Kept.method.keptShow,
     { selection: { domains: [domain] } },
@@ -69,8 +71,8 @@ export function KeptCopies({ domain, keptFor }: { domain: string; keptFor: strin
         {({ copies, bytes: size, oldest }) =>
           keptFor === "0s" && !copies ? (
             <p className="soft">
-              Delivered mail is not kept. To keep it, set <code>keep_delivered</code> in this
-              domain's profile in <a href={href("policy")}>the policy</a>.
+              Delivered mail is not kept. To keep it, edit{" "}
+              <a href={href("settings", { field: "domain_profiles" })}>this domain's profile</a>.
             </p>
           ) : (
             <>
@@ -81,7 +83,7 @@ export function KeptCopies({ domain, keptFor }: { domain: string; keptFor: strin
                   "Kept for": keptFor,
                 }}
               />
-              <Redeliver domain={domain} />
+              {mayRedeliver && <Redeliver domain={domain} />}
             </>
           )
         }

@@ -1,63 +1,11 @@
 import { Hosted, type HostedDomainState } from "@proto/hosted_pb";
-import { change, useMayCall, useRead } from "@/api";
-import { count, here, holdfast, navigate, plural, splitList, useParams } from "@/lib";
-import { Action, Card, Facts, Loaded, Notice, REASON, SearchBox, Text } from "@/ui";
+import { useMayCall, useRead } from "@/api";
+import { count, here, navigate, useParams } from "@/lib";
+import { Card, Facts, Loaded, Notice, Prose, SearchBox, Text } from "@/ui";
+import { inDomain } from "./addresses";
+import { EditList } from "./EditList";
 
-const { recipientsAdd, recipientsRemove, recipientsCheck } = Hosted.method;
-
-const inDomain = (domain: string, text: string) =>
-  text.includes("@") ? text : `${text}@${domain}`;
-
-function EditList({ domain, add, first }: { domain: string; add?: boolean; first?: boolean }) {
-  const method = add ? recipientsAdd : recipientsRemove;
-  const verb = add ? "Add" : "Remove";
-  const listOf = (text: string) => splitList(text).map((one) => inDomain(domain, one));
-  return (
-    <Action
-      label={`${verb} addresses`}
-      submit={verb}
-      method={method}
-      fields={{
-        addresses: {
-          label: "Addresses",
-          type: "textarea",
-          required: true,
-          hint: (
-            <>
-              At most 1,000. Load a whole list with <code>holdfast recipients import FILE</code>.
-            </>
-          ),
-        },
-        force: {
-          type: "checkbox",
-          when: () => first || !add,
-          label: add
-            ? "Start a list, although other addresses may then be refused"
-            : "Also if this removes much or all of the list",
-        },
-        reason: REASON,
-      }}
-      command={({ addresses, force, reason }) =>
-        holdfast(`recipients ${verb.toLowerCase()}`, listOf(addresses), {
-          force,
-          reason,
-        })
-      }
-      run={async ({ addresses, force, reason }) => {
-        const { problems, added, removed, confirmationsEnded } = await change(method, {
-          addresses: listOf(addresses),
-          force,
-          reason,
-        });
-        if (problems.length > 0) throw new Error(problems.map(({ text }) => text).join("\n"));
-        const ended = confirmationsEnded
-          ? ` Ended ${plural(confirmationsEnded, "confirmation")} by the primary.`
-          : "";
-        return `${add ? "Added" : "Removed"} ${plural(add ? added : removed, "address", "addresses")}.${ended}`;
-      }}
-    />
-  );
-}
+const { recipientsCheck } = Hosted.method;
 
 function Decision({ address }: { address: string }) {
   return (
@@ -69,7 +17,7 @@ function Decision({ address }: { address: string }) {
         >
           <Text mono>{reply}</Text>
           <p className="lines">
-            <Text>{steps.join("\n")}</Text>
+            <Prose>{steps.join("\n")}</Prose>
           </p>
         </Notice>
       )}
@@ -85,8 +33,8 @@ export function Recipients({ domain, state }: { domain: string; state: HostedDom
       title="Recipients"
       actions={
         <>
-          <EditList domain={domain} add first={!state.hasRecipientList} />
-          <EditList domain={domain} />
+          <EditList domain={domain} verb="Add" />
+          <EditList domain={domain} verb="Remove" />
         </>
       }
     >

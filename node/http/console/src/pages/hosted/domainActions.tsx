@@ -1,10 +1,30 @@
 import { Hosted, type HostedDomain, type HostedDomainState } from "@proto/hosted_pb";
 import { Pencil, Plus, Trash2 } from "lucide-react";
-import { change } from "@/api";
+import { change, useRead } from "@/api";
+import { PROFILE } from "@/features/choices";
+import { Findings } from "@/features/lists/Findings";
 import { holdfast, href, navigate, plural } from "@/lib";
-import { Action, Notice, REASON, Text } from "@/ui";
+import { Action, Loaded, Notice, REASON, Text } from "@/ui";
+import { MxRecords } from "./MxRecords";
 
-const { hostedAdd, hostedRemove } = Hosted.method;
+const { hostedAdd, hostedRemove, hostedShow } = Hosted.method;
+
+function Added({ name, notes }: { name: string; notes: string[] }) {
+  // DNS needs the name as the node has stored it.
+  const stored = useRead(hostedShow, { domain: name }, { every: false });
+  return (
+    <>
+      <Notice tone="well" title={<Text>{`Added ${name}.`}</Text>}>
+        <a href={href("hosted", { domain: name, tab: "recipients" })}>List its recipients</a>, and
+        then publish these MX records.
+      </Notice>
+      <Findings lines={notes} />
+      <Loaded query={stored}>
+        {({ state }) => <MxRecords domain={state?.settings?.domain ?? name} />}
+      </Loaded>
+    </>
+  );
+}
 
 /** Without `settings`, it adds a domain. */
 export function EditDomain({ settings }: { settings?: HostedDomain }) {
@@ -33,7 +53,7 @@ export function EditDomain({ settings }: { settings?: HostedDomain }) {
           hint: "The server with the mailboxes. Without brackets, the name's MX hosts are used.",
         },
         profile: {
-          label: "Profile",
+          ...PROFILE,
           half: true,
           initial: settings?.profile ?? "backup",
           hint: "backup verifies recipients at the primary, default does not.",
@@ -50,15 +70,14 @@ export function EditDomain({ settings }: { settings?: HostedDomain }) {
       command={({ domain, ...options }) =>
         holdfast("hosted add", [domain], { ...options, force: replace })
       }
-      run={async ({ reason, ...domain }) => {
-        const { notes } = await change(hostedAdd, { domain, replace, reason });
-        const done = `${replace ? "Saved" : "Added"} ${domain.domain}.`;
-        return notes.length === 0 ? (
-          done
+      overrides={{ replace: "Replace its settings" }}
+      run={async ({ reason, ...domain }, { overrides }) => {
+        const { notes, added } = await change(hostedAdd, { domain, replace, reason, ...overrides });
+        if (added) return <Added name={domain.domain} notes={notes} />;
+        return notes.length > 0 ? (
+          <Findings title="Saved." lines={notes} />
         ) : (
-          <Notice tone="attention" title={<Text>{done}</Text>}>
-            <Text>{notes.join(" ")}</Text>
-          </Notice>
+          `Saved ${domain.domain}.`
         );
       }}
     />
@@ -77,11 +96,11 @@ export function RemoveDomain({ domain, state }: { domain: string; state: HostedD
       confirm={domain}
       fields={{
         reason: REASON,
-        force: { label: "Remove it even if mail is queued", type: "checkbox" },
       }}
-      command={({ reason, force }) => holdfast("hosted remove", [domain], { reason, force })}
-      run={async ({ reason, force }) => {
-        await change(hostedRemove, { domains: [domain], reason, force });
+      overrides={{ force: "Remove it with queued mail" }}
+      command={(values) => holdfast("hosted remove", [domain], values)}
+      run={async ({ reason }, { overrides }) => {
+        await change(hostedRemove, { domains: [domain], reason, ...overrides });
         navigate(href("hosted"));
         return `Removed ${domain}.`;
       }}

@@ -3,10 +3,9 @@ import { Pause, Play } from "lucide-react";
 import { change } from "@/api";
 import { countsOf, nameOf } from "@/features/mailings/progress";
 import { holdfast, label, plural } from "@/lib";
-import { Action, Incomplete, REASON } from "@/ui";
+import { Action, countToConfirm, Incomplete, REASON } from "@/ui";
 
 const { changeMailing } = Mailings.method;
-const UNCONFIRMED_MAX = 100;
 
 export function MailingActions({ mailing }: { mailing: Mailing }) {
   const { id, state } = mailing;
@@ -30,7 +29,7 @@ export function MailingActions({ mailing }: { mailing: Mailing }) {
         label="Cancel mailing"
         kind="danger"
         danger
-        confirm={waiting > UNCONFIRMED_MAX ? String(waiting) : undefined}
+        confirm={countToConfirm(waiting)}
         {...common(Verb.CANCEL, "The mailing is cancelled.")}
       >
         This removes the mail for {plural(waiting, "waiting recipient")}, and cannot be undone.

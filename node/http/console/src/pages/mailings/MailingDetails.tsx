@@ -158,7 +158,7 @@ function Summary({ mailing }: { mailing: Mailing }) {
         <Facts
           items={{
             ID: <Text mono>{id}</Text>,
-            Sender: user && <SenderLink name={user} />,
+            User: user && <SenderLink name={user} />,
             Stream: mailing.stream,
             Start: <Time at={mailing.startAt ?? mailing.created} full />,
             Expires: notAfter && <Time at={notAfter} full />,

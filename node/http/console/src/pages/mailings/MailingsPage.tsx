@@ -54,7 +54,7 @@ const COLUMNS: Column<Mailing>[] = [
       />
     ),
   },
-  { title: "Sender", optional: true, cell: ({ user }) => <SenderLink name={user} /> },
+  { title: "User", optional: true, cell: ({ user }) => <SenderLink name={user} /> },
   {
     title: "Start",
     optional: true,

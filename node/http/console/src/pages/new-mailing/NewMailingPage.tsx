@@ -1,11 +1,13 @@
 import "./new-mailing.css";
 import { Mailings } from "@proto/mailing_pb";
-import { Send } from "lucide-react";
+import { Eye, Send } from "lucide-react";
 import { type ReactElement, useRef } from "react";
+import { STREAM, USER } from "@/features/choices";
 import { href } from "@/lib";
 import { Button, Card, Field, openDialog, Page } from "@/ui";
 import { SendDialog, TestDialog } from "./dialogs";
 import { drafts, edit, type TextField } from "./draft";
+import { PreviewDialog } from "./PreviewDialog";
 import { Recipients, useList } from "./Recipients";
 
 export default function NewMailingPage() {
@@ -28,6 +30,9 @@ export default function NewMailingPage() {
       title="New mailing"
       actions={
         <>
+          <Button icon={Eye} {...opens(<PreviewDialog draft={draft} />)}>
+            Preview
+          </Button>
           <Button {...opens(<TestDialog draft={draft} />)}>Send a test</Button>
           <Button kind="primary" icon={Send} {...opens(<SendDialog draft={draft} />)}>
             Review and send
@@ -55,7 +60,7 @@ export default function NewMailingPage() {
             <Field
               label="HTML"
               type="textarea"
-              hint="{{unsubscribe_url}} is the recipient's unsubscribe link."
+              hint="{{unsubscribe_url}} is the recipient's unsubscribe link, if the stream has a URL for it."
               {...bind("html")}
             />
             <Field label="Plain text" type="textarea" required={!draft.html} {...bind("text")} />
@@ -64,14 +69,8 @@ export default function NewMailingPage() {
         <Card title="Delivery">
           <div className="fields">
             <Field label="Name" placeholder="For the list of mailings" {...bind("name")} />
-            <Field
-              label="Sender"
-              half
-              placeholder="None"
-              hint="Its limits and suppressions apply."
-              {...bind("user")}
-            />
-            <Field label="Stream" half placeholder="bulk" {...bind("stream")} />
+            <Field {...USER} half hint="Its limits and suppressions apply." {...bind("user")} />
+            <Field {...STREAM} half placeholder="Default" {...bind("stream")} />
             <Field
               label="Start"
               type="datetime-local"

@@ -1,42 +1,11 @@
 import type { ParseListResponse } from "@proto/mailing_pb";
 import { useQuery } from "@tanstack/react-query";
-import { Upload } from "lucide-react";
-import { useState } from "react";
+import { Findings } from "@/features/lists/Findings";
+import { ListFile } from "@/features/lists/ListFile";
 import { count, plural } from "@/lib";
-import { Card, ErrorNotice, Facts, Field, Loaded, Notice, Status, Text, type Tone } from "@/ui";
+import { Card, Facts, Field, Loaded, Status, Text } from "@/ui";
 import { type Draft, edit } from "./draft";
 import { problemText, readList } from "./submit";
-
-const LIST_BYTES_MAX = 8 << 20;
-const LINES_SHOWN = 5;
-
-export function Findings({
-  tone = "attention",
-  title,
-  lines,
-}: {
-  tone?: Tone;
-  title?: string;
-  lines: string[];
-}) {
-  if (lines.length === 0) return null;
-  const text = (part: string[]) => (
-    <p className="lines">
-      <Text>{part.join("\n")}</Text>
-    </p>
-  );
-  return (
-    <Notice tone={tone} title={title}>
-      {text(lines.slice(0, LINES_SHOWN))}
-      {lines.length > LINES_SHOWN && (
-        <details>
-          <summary>More</summary>
-          {text(lines.slice(LINES_SHOWN))}
-        </details>
-      )}
-    </Notice>
-  );
-}
 
 export function useList(draft: Draft) {
   return useQuery({
@@ -94,36 +63,15 @@ function ListSummary({ list, column }: { list: ParseListResponse; column: string
 
 export function Recipients({ draft }: { draft: Draft }) {
   const list = useList(draft);
-  const [error, setError] = useState<unknown>();
-  async function choose(input: HTMLInputElement) {
-    const file = input.files?.[0];
-    if (!file) return;
-    // The same file can be chosen again after a correction.
-    input.value = "";
-    setError(undefined);
-    edit({ list: undefined, column: "" });
-    if (file.size > LIST_BYTES_MAX)
-      throw new Error(`${file.name} is larger than 8 MiB. Send it with holdfast mailing send.`);
-    edit({
-      list: { id: Date.now(), name: file.name, bytes: new Uint8Array(await file.arrayBuffer()) },
-    });
-  }
   return (
     <Card title="Recipients">
-      <div className="new-mailing-file">
-        <Upload aria-hidden />
-        <strong>
-          <Text>{draft.list?.name ?? "Choose or drop a CSV file"}</Text>
-        </strong>
-        <small>One column has the addresses. At most 8 MiB.</small>
-        <input
-          type="file"
-          aria-label="CSV file"
-          accept=".csv,.tsv,.txt"
-          onChange={({ target }) => choose(target).catch(setError)}
-        />
-      </div>
-      <ErrorNotice error={error} />
+      <ListFile
+        label="CSV file"
+        hint="CSV, with the addresses in one column."
+        accept=".csv,.tsv,.txt"
+        file={draft.list}
+        onChange={(file) => edit({ list: file, column: "" })}
+      />
       {draft.list && (
         <Loaded query={list}>{(data) => <ListSummary list={data} column={draft.column} />}</Loaded>
       )}

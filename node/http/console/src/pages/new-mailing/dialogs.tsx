@@ -1,9 +1,37 @@
 import { useQuery } from "@tanstack/react-query";
-import { navigate, plural, to } from "@/lib";
-import { Facts, FormDialog, Loaded, Notice, type Task, Text, Time } from "@/ui";
+import type { ReactNode } from "react";
+import { fieldOf, type Query } from "@/api";
+import { Findings } from "@/features/lists/Findings";
+import { href, navigate, plural, to } from "@/lib";
+import {
+  ErrorNotice,
+  Facts,
+  FormDialog,
+  Loaded,
+  Notice,
+  type Task,
+  Text,
+  Time,
+  Warnings,
+} from "@/ui";
 import { commandOf, type Draft, discard, timesOf } from "./draft";
-import { Findings } from "./Recipients";
 import { review, send, sendSample } from "./submit";
+
+/** The result of a dry run. An error of the stream links to its settings; the draft stays. */
+export function Checked<T>(props: { query: Query<T>; children: (data: T) => ReactNode }) {
+  const { error } = props.query;
+  if (fieldOf(error) !== "stream") return <Loaded {...props} />;
+  return (
+    <ErrorNotice
+      error={error}
+      actions={
+        <a className="button" href={href("settings", { tab: "streams" })}>
+          Edit streams
+        </a>
+      }
+    />
+  );
+}
 
 export function TestDialog({ draft }: { draft: Draft }) {
   return (
@@ -13,14 +41,14 @@ export function TestDialog({ draft }: { draft: Draft }) {
       fields={{ address: { label: "To", required: true, inputMode: "email" } }}
       command={({ address }) => commandOf(draft, { "test-to": address || "ADDRESS" })}
       run={async ({ address }, { signal }) => {
-        const { id, warnings } = await sendSample(draft, address, signal);
+        const { id, response } = await sendSample(draft, address, signal);
         return (
           <>
             <Notice tone="well">
               The test for <Text>{address}</Text> is queued.{" "}
               <a href={to.mailing(id)}>Follow its delivery</a>
             </Notice>
-            <Findings lines={warnings} />
+            <Warnings of={response} />
           </>
         );
       }}
@@ -72,8 +100,8 @@ export function SendDialog({ draft }: { draft: Draft }) {
       command={({ skip }) => commandOf(draft, { "skip-invalid": skip })}
       run={run}
     >
-      <Loaded query={query}>
-        {({ warnings, problems }) => (
+      <Checked query={query}>
+        {(checked) => (
           <>
             <Facts
               items={{
@@ -83,11 +111,11 @@ export function SendDialog({ draft }: { draft: Draft }) {
                 Start: startAt ? <Time at={startAt} full /> : "At once",
               }}
             />
-            <Findings lines={warnings} />
-            <Findings tone="trouble" lines={problems} />
+            <Warnings of={checked} />
+            <Findings tone="trouble" lines={checked.problems} />
           </>
         )}
-      </Loaded>
+      </Checked>
     </FormDialog>
   );
 }

@@ -1,4 +1,5 @@
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
+import type { ChosenFile } from "@/features/lists/ListFile";
 import { createStore, holdfast, isoTime, typedTime } from "@/lib";
 
 const TEXTS = {
@@ -18,7 +19,7 @@ const TEXTS = {
 export type TextField = keyof typeof TEXTS;
 
 export interface Draft extends Record<TextField, string> {
-  list?: { id: number; name: string; bytes: Uint8Array };
+  list?: ChosenFile;
 }
 
 /** The draft outlives the page. */

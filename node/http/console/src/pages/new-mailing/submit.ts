@@ -1,3 +1,4 @@
+import type { ErrorDetail } from "@proto/errors_pb";
 import { Mailings } from "@proto/mailing_pb";
 import { change, read } from "@/api";
 import { count, plural, toMs } from "@/lib";
@@ -18,6 +19,37 @@ export function readList(draft: Draft, signal: AbortSignal) {
     { list: draft.list?.bytes, column: draft.column, content },
     { signal, ...SLOW },
   );
+}
+
+export async function readRows(draft: Draft, signal: AbortSignal) {
+  const { batches, refused, problems } = await readList(draft, signal);
+  if (refused) throw new Error(problems.map(problemText).join("\n"));
+  return batches.flatMap(({ recipients, lines }) =>
+    recipients.map((recipient, index) => ({ recipient, line: lines[index] })),
+  );
+}
+
+export type Row = Awaited<ReturnType<typeof readRows>>[number];
+
+export async function render(draft: Draft, { recipient, line }: Row, signal: AbortSignal) {
+  const {
+    preview,
+    problems: [problem],
+  } = await read(
+    createMailing,
+    {
+      ...requestOf(draft),
+      recipients: [recipient],
+      dryRun: true,
+      preview: true,
+      noWarnings: true,
+      allowDeadLink: true,
+    },
+    { signal, ...SLOW },
+  );
+  if (!preview)
+    throw new Error(problemText({ line, text: problem?.text ?? "There is no preview." }));
+  return preview;
 }
 
 /** Checks every row against the template, and stores nothing. */
@@ -41,6 +73,7 @@ export async function review(draft: Draft, signal: AbortSignal) {
     invalid: list.invalid,
     problems: list.problems.map(problemText),
     warnings: [] as string[],
+    warningDetails: [] as ErrorDetail[],
   };
   let suppressedForUsers = 0;
   for (const [number, { recipients, lines }] of list.batches.entries()) {
@@ -55,11 +88,12 @@ export async function review(draft: Draft, signal: AbortSignal) {
       ...verdict.problems.map(({ index, text }) => problemText({ line: lines[index], text })),
     );
     result.warnings.push(...verdict.warnings);
+    result.warningDetails.push(...verdict.warningDetails);
     suppressedForUsers += verdict.suppressions?.forUsers ?? 0;
   }
   if (suppressedForUsers > 0) {
     result.warnings.push(
-      `The mailing also goes to ${plural(suppressedForUsers, "recipient")} suppressed for a sender. To skip them, send it as that sender.`,
+      `The mailing also goes to ${plural(suppressedForUsers, "recipient")} suppressed for a user. To skip them, send it as that user.`,
     );
   }
   return result;
@@ -76,9 +110,12 @@ export async function sendSample(draft: Draft, address: string, signal: AbortSig
     { ...requestOf(draft), name, recipients, noSummary: true },
     SLOW,
   );
-  const refusal = response.problems[0]?.text ?? response.suppressions?.reason;
+  const refusal =
+    response.problems[0]?.text ??
+    response.suppressions?.detail?.text ??
+    response.suppressions?.reason;
   if (refusal || !response.mailing) throw new Error(`The test was not sent: ${refusal}`);
-  return { id: response.mailing.id, warnings: response.warnings };
+  return { id: response.mailing.id, response };
 }
 
 /** The same input names the same mailing, so that a second attempt cannot send it twice. */

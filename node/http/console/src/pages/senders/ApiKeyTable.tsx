@@ -1,14 +1,11 @@
 import { type ApiKey, ApiKeys } from "@proto/users_pb";
 import { KeyRound, Plus } from "lucide-react";
-import { change, useMayCall, useRead } from "@/api";
+import { change, FieldError, useRead } from "@/api";
 import { holdfast } from "@/lib";
-import { Action, Empty, Loaded, Notice, REASON, SenderLink, Table, Text, Time } from "@/ui";
+import { Action, Empty, Loaded, REASON, SenderLink, Table, Text, Time, Warnings } from "@/ui";
 import { ShownOnce } from "./userActions";
 
 const { apiKeyAdd, apiKeyList, apiKeyRemove } = ApiKeys.method;
-
-const checked = (boxes: Record<string, boolean>) =>
-  Object.keys(boxes).filter((name) => boxes[name]);
 
 export function AddApiKey({ user }: { user: string }) {
   return (
@@ -19,18 +16,29 @@ export function AddApiKey({ user }: { user: string }) {
       method={apiKeyAdd}
       fields={{
         comment: { label: "Used for", maxLength: 200 },
-        send: { label: "May send mail", type: "checkbox", initial: true },
-        events: { label: "May read events", type: "checkbox" },
-        suppressions: { label: "May manage suppressions", type: "checkbox" },
+        scopes: {
+          label: "May",
+          type: "multiple",
+          initial: ["send"],
+          options: {
+            send: "Send mail",
+            events: "Read events",
+            suppressions: "Manage suppressions",
+          },
+        },
       }}
-      command={({ comment, ...boxes }) =>
-        holdfast("user key add", [user], { scopes: checked(boxes).join(","), note: comment })
+      command={({ comment, scopes }) =>
+        holdfast("user key add", [user], { scopes: scopes.join(","), note: comment })
       }
-      run={async ({ comment, ...boxes }) => {
-        const scopes = checked(boxes);
-        if (scopes.length === 0) throw new Error("Choose at least one permission.");
-        const { key, warnings } = await change(apiKeyAdd, { user, comment, scopes });
-        return <ShownOnce what="key" secret={key} warnings={warnings} />;
+      run={async ({ comment, scopes }) => {
+        if (scopes.length === 0) throw new FieldError("scopes", "Choose at least one permission.");
+        const response = await change(apiKeyAdd, { user, comment, scopes });
+        return (
+          <>
+            <ShownOnce what="key" secret={response.key} />
+            <Warnings of={response} />
+          </>
+        );
       }}
     />
   );
@@ -57,9 +65,7 @@ function RevokeApiKey({ of: { user, id } }: { of: ApiKey }) {
 
 /** Of one user, or of all. */
 export function ApiKeyTable({ user }: { user?: string }) {
-  const enabled = useMayCall(apiKeyList);
-  const list = useRead(apiKeyList, { user }, { enabled, every: 30_000 });
-  if (!enabled) return <Notice>Only operators can see API keys.</Notice>;
+  const list = useRead(apiKeyList, { user }, { every: 30_000 });
   return (
     <Loaded query={list}>
       {({ keys }) => (

@@ -12,7 +12,7 @@ export default function SendersPage() {
   const users = tab === "keys" ? <ApiKeyTable /> : <UserTable />;
   return (
     <Page
-      title="Senders"
+      title="Users and keys"
       description="Applications and devices that send mail over SMTP or the HTTP API."
       actions={tab === "blocks" ? <ClearBlocks /> : <AddUser />}
     >

@@ -1,14 +1,15 @@
 import { SeriesRequest_By } from "@proto/overview_pb";
-import { type User, Users } from "@proto/users_pb";
-import { useRead } from "@/api";
+import { ApiKeys, type User, Users } from "@proto/users_pb";
+import { useMayCall, useRead } from "@/api";
 import { Chart } from "@/charts/Chart";
 import { OutcomeFigure } from "@/charts/figures";
 import { DELIVERIES } from "@/charts/series";
 import { PeriodSwitch, useSeries } from "@/charts/useSeries";
 import { bytes, href, to } from "@/lib";
-import { AddressLink, Card, Facts, Loaded, Notice, Page, Text, Time } from "@/ui";
+import { AddressLink, Card, Facts, Loaded, Notice, Page, Prose, Text, Time } from "@/ui";
 import { AddApiKey, ApiKeyTable } from "./ApiKeyTable";
-import { Suspension } from "./Suspension";
+import { ClientSettings } from "./ClientSettings";
+import { PauseUser } from "./PauseUser";
 import { RateUsage, UserState } from "./UserState";
 import { EditUser, NewPassword, RemoveUser } from "./userActions";
 
@@ -43,6 +44,7 @@ function Permissions({ user }: { user: User }) {
 function Details({ user }: { user: User }) {
   const { name } = user;
   const traffic = useSeries({ by: SeriesRequest_By.USER, name });
+  const seesKeys = useMayCall(ApiKeys.method.apiKeyList);
   const criteria = { user: name };
   return (
     <>
@@ -55,12 +57,12 @@ function Details({ user }: { user: User }) {
             </a>
           }
         >
-          Suspended since <Time at={user.stoppedAt} />: <Text>{user.stoppedReason}</Text>
+          Paused since <Time at={user.stoppedAt} />: <Text>{user.stoppedReason}</Text>
         </Notice>
       )}
       {user.problem && (
         <Notice tone="trouble">
-          <Text>{user.problem}</Text>
+          <Prose>{user.problem}</Prose>
         </Notice>
       )}
       <div className="figures">
@@ -96,9 +98,14 @@ function Details({ user }: { user: User }) {
           />
         </Card>
       </div>
-      <Card title="API keys" actions={<AddApiKey user={name} />}>
-        <ApiKeyTable user={name} />
+      <Card title="Client settings" note="With this user's name and password">
+        <ClientSettings />
       </Card>
+      {seesKeys && (
+        <Card title="API keys" actions={<AddApiKey user={name} />}>
+          <ApiKeyTable user={name} />
+        </Card>
+      )}
     </>
   );
 }
@@ -109,7 +116,7 @@ export function UserPage({ name }: { name: string }) {
   return (
     <Page
       title={name}
-      parent={{ title: "Senders", href: href("senders") }}
+      parent={{ title: "Users and keys", href: href("senders") }}
       status={user && <UserState user={user} />}
       actions={
         <>
@@ -125,7 +132,7 @@ export function UserPage({ name }: { name: string }) {
           <a className="button" href={href("statistics", { by: "user", name })}>
             Statistics
           </a>
-          {user && <Suspension user={user} />}
+          {user && <PauseUser user={user} />}
           {user && <RemoveUser name={user.name} />}
         </>
       }

@@ -11,7 +11,7 @@ function rateLimit({ rights }: User) {
 
 export function UserState({ user }: { user: User }) {
   const { most } = rateLimit(user);
-  if (user.stopped) return <Badge tone="trouble">Suspended</Badge>;
+  if (user.stopped) return <Badge tone="trouble">Paused</Badge>;
   if (user.problem) return <Badge tone="trouble">Cannot log in</Badge>;
   if (most > 0 && user.recipientsUsed >= most) return <Badge tone="attention">At its limit</Badge>;
   return <Badge tone="well">Active</Badge>;

@@ -14,7 +14,7 @@ import {
   SenderLink,
   Table,
 } from "@/ui";
-import { Suspension } from "./Suspension";
+import { PauseUser } from "./PauseUser";
 import { RateUsage, UserState } from "./UserState";
 
 const nameOf = ({ name }: User) => name;
@@ -103,7 +103,7 @@ export function UserTable() {
               SENDERS,
               RATE,
               ...traffic,
-              { title: "Actions", kind: "actions", cell: (user) => <Suspension user={user} /> },
+              { title: "Actions", kind: "actions", cell: (user) => <PauseUser user={user} /> },
             ]}
           />
           {clients.length > 0 && (

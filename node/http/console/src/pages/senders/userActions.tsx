@@ -1,8 +1,9 @@
 import { type User, Users } from "@proto/users_pb";
 import { Pencil, Plus } from "lucide-react";
-import { change } from "@/api";
+import { change, FieldError } from "@/api";
 import { holdfast, href, navigate, parseDuration } from "@/lib";
-import { Action, Copyable, type FieldSpec, Notice, REASON, Text } from "@/ui";
+import { Action, Copyable, Facts, type Fields, REASON } from "@/ui";
+import { ClientSettings } from "./ClientSettings";
 import { type RightsText, rightsChange, rightsOptions, rightsText, SIZE_MAX } from "./rights";
 
 const { userAdd, userChange, userPassword, userRemove } = Users.method;
@@ -14,26 +15,37 @@ function newPassword(): string {
   ).join("");
 }
 
-export function ShownOnce({
-  what,
-  secret,
-  warnings = [],
-}: {
-  what: string;
-  secret: string;
-  warnings?: string[];
-}) {
+export function ShownOnce({ what, secret }: { what: string; secret: string }) {
   return (
     <>
       <p>Copy the {what} now; it is not shown again.</p>
       <Copyable label={`Copy the ${what}`}>{secret}</Copyable>
-      {warnings.map((text) => (
-        <Notice key={text} tone="attention">
-          <Text>{text}</Text>
-        </Notice>
-      ))}
     </>
   );
+}
+
+function NewLogin({ name, password }: { name: string; password: string }) {
+  return (
+    <>
+      <p>Enter this in the application or device. The password is not shown again.</p>
+      <Facts
+        items={{
+          "User name": <Copyable label="Copy the user name">{name}</Copyable>,
+          Password: <Copyable label="Copy the password">{password}</Copyable>,
+        }}
+      />
+      <ClientSettings />
+    </>
+  );
+}
+
+/** The API takes any text, which cluster files rely on. So only a new contact must be an address. */
+function checkedChange(before: RightsText, after: RightsText) {
+  const edit = rightsChange(before, after);
+  const { contact } = edit.rights;
+  if (contact && !/[^\s@<]@[^\s@.>]/.test(contact))
+    throw new FieldError("contact", "Enter an email address, such as anna@example.com.");
+  return edit;
 }
 
 function rightsFields(now: RightsText) {
@@ -62,6 +74,7 @@ function rightsFields(now: RightsText) {
       ...limit,
       label: "Message size (MiB)",
       initial: now.size,
+      errorsOf: ["messageBytesMax"],
       placeholder: "As in the policy",
       type: "number",
       min: 0,
@@ -72,13 +85,21 @@ function rightsFields(now: RightsText) {
       ...limit,
       label: "Connections",
       initial: now.connections,
+      errorsOf: ["connectionsMax"],
       type: "number",
       min: 0,
       max: 1_000_000,
     },
     // The API can replace a contact, but not remove it.
-    contact: { label: "Contact", initial: now.contact, required: now.contact !== "", half: true },
-  } satisfies Record<keyof RightsText, FieldSpec>;
+    contact: {
+      label: "Contact",
+      inputMode: "email",
+      placeholder: "Email address",
+      initial: now.contact,
+      required: now.contact !== "",
+      half: true,
+    },
+  } satisfies Record<keyof RightsText, Fields[string]>;
 }
 
 export function AddUser() {
@@ -102,13 +123,13 @@ export function AddUser() {
       }
       run={async ({ name, reason, ...text }) => {
         const password = newPassword();
-        const { warnings } = await change(userAdd, {
+        await change(userAdd, {
           name,
           password,
           reason,
-          rights: rightsChange(none, text).rights,
+          rights: checkedChange(none, text).rights,
         });
-        return <ShownOnce what="password" secret={password} warnings={warnings} />;
+        return <NewLogin name={name.toLowerCase()} password={password} />;
       }}
     />
   );
@@ -128,7 +149,7 @@ export function EditUser({ user: { name, rights } }: { user: User }) {
         holdfast("user change", [name], { ...rightsOptions(rightsChange(before, text)), reason })
       }
       run={async ({ reason, ...text }) => {
-        await change(userChange, { name, reason, ...rightsChange(before, text) });
+        await change(userChange, { name, reason, ...checkedChange(before, text) });
         return "Saved. It applies from the next message on.";
       }}
     />

@@ -5,6 +5,7 @@ import { bytes, download, plural, visible } from "@/lib";
 import { Button, ErrorNotice, Facts, Loading, Notice, Segments, Text } from "@/ui";
 import { type Content, fetchContent, fetchRaw, PREVIEW_BYTES_MAX, type Source } from "./content";
 import { type SafeHtml, safeHtml } from "./safeHtml";
+import "@/features/messages/messages.css";
 
 const addressText = ({ name, address }: Address) =>
   name && address ? `${name} <${address}>` : address || name;
@@ -43,7 +44,13 @@ function Attachments({ attachments }: { attachments: Attachment[] }) {
   );
 }
 
-function ContentViews({ content, onDownload }: { content: Content; onDownload: () => void }) {
+export function ContentViews({
+  content,
+  onDownload,
+}: {
+  content: Content;
+  onDownload: () => void;
+}) {
   const { mail, raw, header, source, size } = content;
   const html = useMemo(
     () => (mail?.html ? safeHtml(mail.html, mail.attachments) : undefined),

@@ -45,6 +45,11 @@ export async function fetchRaw({ id, kept }: Source, limit: number, signal?: Abo
 
 export async function fetchContent(from: Source, signal: AbortSignal): Promise<Content> {
   const { size, raw } = await fetchRaw(from, PREVIEW_BYTES_MAX, signal);
+  return parseContent(raw, size);
+}
+
+/** `size` is that of the whole message, if `raw` is only its beginning. */
+export async function parseContent(raw: ArrayBuffer, size = raw.byteLength): Promise<Content> {
   const source = new TextDecoder().decode(raw.slice(0, SOURCE_BYTES_MAX));
   const [header = ""] = source.split(/\r?\n\r?\n/, 1);
   if (size > PREVIEW_BYTES_MAX) return { size, header, source };

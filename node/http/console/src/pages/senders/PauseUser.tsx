@@ -2,9 +2,9 @@ import { Admin } from "@proto/admin_pb";
 import { type User, Users } from "@proto/users_pb";
 import { Pause, Play } from "lucide-react";
 import { change, read } from "@/api";
-import { type Tally, tally } from "@/features/queue/tally";
+import { amount, tally } from "@/features/queue/tally";
 import { useDryRun } from "@/features/queue/useDryRun";
-import { holdfast, plural, to } from "@/lib";
+import { holdfast, to } from "@/lib";
 import {
   Action,
   Button,
@@ -19,22 +19,15 @@ import {
 const { userStop, userStart } = Users.method;
 const { queueHold } = Admin.method;
 
-function amount({ messages, mailings }: Tally): string {
-  return (
-    plural(messages, "message") +
-    (mailings.length > 0 ? ` and ${plural(mailings.length, "mailing")}` : "")
-  );
-}
-
-function SuspendDialog({ name }: { name: string }) {
+function PauseDialog({ name }: { name: string }) {
   const filter = { user: name };
   const { counted, error } = useDryRun((signal) =>
     tally((cursor) => read(queueHold, { filter, cursor, dryRun: true }, { signal })),
   );
   return (
     <FormDialog
-      title={`Suspend ${name}`}
-      submit="Suspend"
+      title={`Pause ${name}`}
+      submit="Pause"
       danger
       fields={{
         reason: { ...REASON, required: true },
@@ -49,14 +42,14 @@ function SuspendDialog({ name }: { name: string }) {
       }
       run={async ({ reason, hold }, { progress, signal }) => {
         await change(userStop, { name, reason });
-        if (!hold) return `Suspended ${name}.`;
+        if (!hold) return `Paused ${name}.`;
         // Not limited to the counted mail: what the user has sent since then must be held too.
         const sum = await tally((cursor, soFar) => {
-          progress(`Suspended ${name}. Held ${amount(soFar)} so far.`);
+          progress(`Paused ${name}. Held ${amount(soFar)} so far.`);
           signal.throwIfAborted();
           return change(queueHold, { filter, reason, cursor });
         });
-        const text = `Suspended ${name}, and held ${amount(sum)}.`;
+        const text = `Paused ${name}, and held ${amount(sum)}.`;
         if (sum.lateGroups.length === 0) return text;
         return (
           <>
@@ -73,15 +66,15 @@ function SuspendDialog({ name }: { name: string }) {
   );
 }
 
-export function Suspension({ user: { name, stopped } }: { user: User }) {
+export function PauseUser({ user: { name, stopped } }: { user: User }) {
   if (!stopped) {
     return (
       <Button
         icon={Pause}
         method={userStop}
-        onClick={() => openDialog(<SuspendDialog name={name} />)}
+        onClick={() => openDialog(<PauseDialog name={name} />)}
       >
-        Suspend
+        Pause
       </Button>
     );
   }

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { endpointsOf } from "./endpoints";
+
+const on = (ip: string, port: number, submission = true) => ({
+  ip,
+  port,
+  submission,
+  tls: 0,
+  proxied: false,
+  local: ip === "127.0.0.1",
+});
+const ports = (role: "submission" | "mx", ...listeners: ReturnType<typeof on>[]) =>
+  endpointsOf([{ hostname: "mx1.example", storeOnly: false, listeners }], role).map(
+    ({ port }) => port,
+  );
+
+test("each reachable port of a role is named once", () => {
+  const all = [
+    on("0.0.0.0", 587),
+    on("::", 587),
+    on("::", 465),
+    on("::", 25),
+    on("::", 25, false),
+    on("127.0.0.1", 2525),
+  ];
+  assert.deepEqual(ports("submission", ...all), [587, 465]);
+  assert.deepEqual(ports("mx", ...all), [25]);
+});
+
+test("port 25 and loopback are named if there is nothing better", () => {
+  assert.deepEqual(ports("submission", on("::", 25), on("127.0.0.1", 587)), [25]);
+  assert.deepEqual(ports("submission", on("127.0.0.1", 587)), [587]);
+});
