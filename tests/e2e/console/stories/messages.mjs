@@ -19,6 +19,16 @@ async function reaches(cluster, query, count = 1) {
   );
 }
 
+/** With the session of `user`. */
+const callApi = (user, method, request) =>
+  user.page.evaluate(
+    async ([url, body]) => {
+      const headers = { "content-type": "application/json", "connect-protocol-version": "1" };
+      return (await fetch(url, { method: "POST", headers, body })).json();
+    },
+    [`rpc/holdfast.admin.${method}`, JSON.stringify(request)],
+  );
+
 /** Everything in it that could load something names `url`. */
 const activeHtml = (url) => `<html><head>
 <meta http-equiv="refresh" content="0;url=${url}/refresh">
@@ -38,7 +48,7 @@ export const stories = {
     const { id } = await cluster.send({ to, subject: "=Your refund" });
     await reaches(cluster, `${id} status:bounced`);
     await user.search("form:shop");
-    await user.sees("did you mean `from`?");
+    await user.sees("did you mean from?");
     await user.search(`Former Buyer <${to}>`);
     await openRow(user, "Your refund");
     await user.sees(/^Bounced by mx1\.bigmail\.example at .* Europe\/Berlin: “550 5\.1\.1 </);
@@ -75,7 +85,7 @@ export const stories = {
     await user.sees(/^Delivered to mail\.lawfirm\.example at .*, on the first attempt\.$/);
     await user.click("Show content");
     await user.sees("Clause 7");
-    await user.click("Close");
+    await user.click("Close dialog");
     await user.click("Redeliver");
     await user.fill("Reason", "deleted by mistake");
     await user.click("Redeliver");
@@ -193,11 +203,102 @@ export const stories = {
   },
 };
 
+export const dialogs = {
+  async "the answer is for the searched recipient, and follows a redelivery"({ user, cluster }) {
+    const [got, gone, corrected] = ["erna", "former.clerk", "clerk"].map(
+      (name) => `${name}@four.example`,
+    );
+    const { id } = await cluster.send({ to: [gone, got], subject: "Invoice 20417" });
+    await reaches(cluster, `${id} status:bounced`);
+    for (const query of [got, "erna 20417"]) {
+      await user.search(query);
+      await panel(user).waitFor({ state: "hidden" });
+      await user.click(got);
+      await user.sees(/^For erna@four\.example: Delivered .* has 1 other recipient\.$/);
+      assert.doesNotMatch(await panel(user).innerText(), /550/);
+    }
+    await panel(user).getByLabel("Recipient").selectOption(gone);
+    await user.submit("Redeliver", { "Deliver to": corrected });
+    await user.sees(/Bounced .* Redelivered to clerk@four\.example at /);
+    assert.match(
+      await cluster.cli("trace", id, { node: cluster.nodes[2] }),
+      new RegExp(`redelivery .* to ${corrected} instead of ${gone} +delivered`),
+    );
+    await user.click("Redeliver");
+    await user.sees("This mail was redelivered before.");
+    assert.ok(
+      await user.scope.getByLabel("Send it once more").evaluate((box) => box.validity.valueMissing),
+    );
+    await user.click("Cancel");
+    await user.click(corrected, panel(user));
+    await user.sees("Redelivery of", panel(user));
+    await user.click("Search syntax");
+    await user.sees("status:rejected");
+  },
+
+  async "paused mail names the pause, and is resumed from its panel"({ user, cluster }) {
+    await cluster.cli(
+      "destination",
+      "pause",
+      "moving.example",
+      "--for",
+      "12h",
+      "--reason",
+      "they move",
+    );
+    await cluster.catchUp();
+    const { id } = await cluster.send({ to: "ida@moving.example" });
+    await reaches(cluster, id);
+    await user.open("queue?destination=moving.example");
+    await user.sees("Paused", user.row("ida@"));
+    await user.click("ida@moving.example");
+    await user.sees(/Delivery is paused until .* It is sent when the pause ends\.$/);
+    assert.doesNotMatch(await panel(user).innerText(), /Retry now|holdfast|`/);
+    await user.submit("Resume", {}, { within: panel(user) });
+    await reaches(cluster, `${id} status:delivered`);
+  },
+
+  async "the help desk redelivers only to the original recipient"({ user, cluster }) {
+    const { id } = await cluster.send({ to: "former.desk@four.example" });
+    await reaches(cluster, `${id} status:bounced`);
+    const desk = await user.another();
+    await desk.logIn("hilda", await cluster.addAccount("hilda", "helpdesk"));
+    await desk.open(`messages?q=${id}&id=${id}`);
+    const elsewhere = await callApi(desk, "Kept/RedeliverBegin", {
+      selection: { queue_ids: [id] },
+      to: "hilda@four.example",
+    });
+    assert.equal(elsewhere.code, "permission_denied");
+    await desk.click("Redeliver");
+    await desk.sees("Redeliver 1 message");
+    assert.equal(await desk.scope.getByLabel("Deliver to").count(), 0);
+    await desk.click("Redeliver");
+    await desk.sees(/A redelivery to former\.desk@four\.example at .* did not arrive/);
+  },
+
+  async "continue a redelivery"({ user, cluster }) {
+    const { id } = await cluster.send({ to: "former.job@four.example" });
+    await reaches(cluster, `${id} status:bounced`);
+    await callApi(user, "Kept/RedeliverBegin", {
+      selection: { queue_ids: [id] },
+      to: "job@four.example",
+    });
+    await user.open("dead-letters?tab=jobs");
+    await user.submit("Continue", {}, { within: user.row(id) });
+    await reaches(cluster, "to:job@four.example status:delivered");
+  },
+};
+
 export const views = [
   async (user) => {
     await user.open("messages?q=full.inbox@postbox.example");
     await user.row("Deferred").locator("time").click();
-    await user.sees("Waiting for", panel(user));
+    await user.sees("Attempts continue until", panel(user));
+  },
+  async (user) => {
+    await user.open("messages?q=to:@strict.example");
+    await user.row("Deferred").locator("time").click();
+    await user.sees(/“554 5\.7\.1 Service unavailable/, panel(user));
   },
 ];
 

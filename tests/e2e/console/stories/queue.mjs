@@ -32,6 +32,7 @@ export const stories = {
     await user.click("Retry now");
     await user.sees("Retry 1 message");
     await user.fill("Reason", "mailbox emptied");
+    await user.click(user.scope.getByText("Equivalent command"));
     await user.sees("holdfast queue flush --destination retry.example --reason 'mailbox emptied'");
     await user.click("Retry");
     await user.sees("Retried 1 message.");
@@ -115,6 +116,10 @@ export const stories = {
 
   async "test a route and follow its dialogue"({ user, cluster }) {
     await user.open("destinations?name=followed.example");
+    assert.equal(
+      await user.control("Settings").getAttribute("href"),
+      "#/settings?destination=followed.example",
+    );
     await user.click("Test route");
     await user.click("Test");
     await user.sees("connected; no recipient was tried");
@@ -126,7 +131,7 @@ export const stories = {
     await user.sees("RCPT TO:<user@followed.example>");
     await user.tabTo("Stop");
     await user.sees("Stopped.");
-    await user.tabTo("Cancel");
+    await user.tabTo("Done");
   },
 
   async "pause and resume a sender's mail"({ user, cluster }) {
@@ -144,6 +149,33 @@ export const stories = {
     await cluster.send({ from: "o'neil@fernway.example", to: "user@resumed.example" });
     await user.click("Resume");
     await delivered(cluster, "user@resumed.example");
+  },
+};
+
+export const dialogs = {
+  async "filter, hold, reroute, bounce and erase"({ user, cluster }) {
+    for (const domain of ["verbs.example", "via.example"]) await pause(cluster, domain);
+    await cluster.catchUp();
+    const to = "user@verbs.example";
+    const { id } = await cluster.send({ to });
+    const entry = async () => (await cluster.json("queue", "show", id)).message;
+    const copies = async () => (await cluster.json("kept", "list", id)).copies;
+    await user.go("Queue");
+    await user.submit("Filter", { Recipient: to });
+    await user.row(to).waitFor();
+    await user.submit("Reroute", { "Use the route of": "via.example", Reason: "a detour" });
+    assert.equal((await entry()).destination, "via.example");
+    await user.submit("Hold", { Reason: "a check" });
+    assert.equal((await entry()).state, "HELD");
+    await user.submit("Bounce", { Reason: "sent in error" });
+    assert.equal((await copies())[0].outcome, "bounced");
+    await user.open("dead-letters?kind=failed");
+    await user.submit("Filter", { Cause: "operator" });
+    await user.row(to).waitFor();
+    await user.submit("Erase all", { Reason: "on request" });
+    assert.deepEqual(await copies(), []);
+    for (const domain of ["verbs.example", "via.example"])
+      await cluster.cli("destination", "resume", domain);
   },
 };
 

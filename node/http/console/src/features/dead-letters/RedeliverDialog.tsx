@@ -3,8 +3,8 @@ import { useState } from "react";
 import { allPages, change } from "@/api";
 import { useDryRun } from "@/features/queue/useDryRun";
 import { count, holdfast, plural } from "@/lib";
-import { ErrorNotice, Field, FormDialog, Incomplete, Loading, Notice, REASON } from "@/ui";
-import { nextPage, runJob, untilNow } from "./calls";
+import { ErrorNotice, Field, FormDialog, Incomplete, Loading, Notice, REASON, Text } from "@/ui";
+import { nextPage, runJob, untilNow, useMayRedeliverAny } from "./calls";
 import { optionsOf } from "./selection";
 
 /** What a redelivery skips unless it is included: the counter, the option and its text. */
@@ -26,7 +26,14 @@ async function countCopies(asked: KeptSelection, signal: AbortSignal) {
   return { selection, pages };
 }
 
-export function RedeliverDialog({ selection }: { selection: KeptSelection }) {
+interface Props {
+  selection: KeptSelection;
+  /** The other mailboxes that have got this mail already. */
+  sentTo?: string[];
+}
+
+export function RedeliverDialog({ selection, sentTo = [] }: Props) {
+  const unrestricted = useMayRedeliverAny();
   const [include, setInclude] = useState<string[]>([]);
   // After Stop or an error, a second job would send the same mail again.
   const [begun, setBegun] = useState("");
@@ -38,6 +45,7 @@ export function RedeliverDialog({ selection }: { selection: KeptSelection }) {
   const sum = (part: (page: RedeliverBeginResponse) => bigint | undefined) =>
     pages.reduce((total, page) => total + Number(part(page) ?? 0), 0);
   const messages = sum((page) => page.messages);
+  const repeats = sum((page) => page.redeliveredBefore);
   const gaps = pages.map((page) => page.incomplete).filter(Boolean);
   const partial = gaps.length > 0;
   const notes = {
@@ -60,9 +68,17 @@ export function RedeliverDialog({ selection }: { selection: KeptSelection }) {
         reason: { ...REASON, readOnly: Boolean(begun) },
         to: {
           label: "Deliver to",
-          placeholder: "The original recipients",
+          placeholder: selection.recipient || "The original recipients",
+          hint: "Leave it empty, or enter a corrected address.",
+          when: () => unrestricted,
           inputMode: "email",
           readOnly: Boolean(begun),
+        },
+        again: {
+          label: "Send it once more",
+          type: "checkbox",
+          required: true,
+          when: () => repeats > 0,
         },
       }}
       command={({ to, reason }) =>
@@ -74,10 +90,11 @@ export function RedeliverDialog({ selection }: { selection: KeptSelection }) {
           reason,
         })
       }
-      run={async (values, task) => {
+      run={async ({ to, reason }, task) => {
         if (begun) return runJob(begun, task);
         const { job } = await change(Kept.method.redeliverBegin, {
-          ...values,
+          to,
+          reason,
           selection: counted?.selection,
           partial,
         });
@@ -87,13 +104,28 @@ export function RedeliverDialog({ selection }: { selection: KeptSelection }) {
     >
       <div className="stack tight">
         <p>
-          The mail is queued again under new ids. Fix the cause first; another failure sends no
-          bounce.
+          The mail
+          {selection.recipient && (
+            <>
+              {" "}
+              for <Text>{selection.recipient}</Text>
+            </>
+          )}{" "}
+          is queued again under a new queue ID.{" "}
+          {selection.delivered
+            ? "It was delivered before, so it may arrive twice."
+            : "Fix the cause first; another failure sends no bounce."}
         </p>
+        {repeats > 0 && (
+          <Notice tone="attention" title="This mail was redelivered before.">
+            <Text>{`It went to ${sentTo.join(", ") || plural(repeats, "recipient")}, and may now arrive twice.`}</Text>
+          </Notice>
+        )}
         {OPTIONAL.map(([counter, name, text]) => {
           const skipped = sum((page) => page.skipped?.[counter]);
           return (
             !begun &&
+            unrestricted &&
             (skipped > 0 || include.includes(name)) && (
               <Field
                 key={name}

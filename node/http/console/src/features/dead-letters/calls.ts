@@ -1,8 +1,12 @@
+import { AccessRole } from "@proto/access_pb";
 import { Kept, type KeptSelection } from "@proto/kept_pb";
 import { Overview } from "@proto/overview_pb";
-import { change, read } from "@/api";
+import { change, read, useSession } from "@/api";
 import { plural } from "@/lib";
 import type { Task } from "@/ui";
+
+/** The help desk may redeliver only one message, to its own recipients, that nobody has stopped. */
+export const useMayRedeliverAny = () => useSession()?.role === AccessRole.OPERATOR;
 
 export const nextPage = ({ nextPageToken }: { nextPageToken: Uint8Array }) =>
   nextPageToken.length > 0 ? { pageToken: nextPageToken } : undefined;

@@ -33,9 +33,21 @@ export function selectionOf(conditions: Conditions, now = Date.now()): KeptSelec
   });
 }
 
-export function selectionOfCopy({ outcome, recipient, queueId }: KeptCopy): KeptSelection {
-  const kind = outcome === "removed" || outcome === "quarantined" ? outcome : "failed";
-  return { ...selectionOf({ kind, recipient }), queueIds: [queueId] };
+/** Of one message's copies, the undelivered ones if there are any. */
+export function selectionOfCopies(copies: KeptCopy[]): KeptSelection {
+  const has = (...outcomes: string[]) => copies.some(({ outcome }) => outcomes.includes(outcome));
+  const delivered = copies.every(({ outcome }) => outcome === "delivered");
+  const recipients = [...new Set(copies.map(({ recipient }) => recipient))];
+  return create(KeptSelectionSchema, {
+    queueIds: copies.slice(0, 1).map(({ queueId }) => queueId),
+    recipient: recipients.length === 1 ? recipients[0] : "",
+    failed: has("bounced", "expired", "failed"),
+    removed: has("removed"),
+    quarantined: has("quarantined"),
+    delivered,
+    // Delivered copies are indexed by domain, but not by id.
+    domains: delivered ? [...new Set(recipients.map((one) => one.replace(/.*@/, "")))] : [],
+  });
 }
 
 /** For the CLI. The queue ids are its operands. */
@@ -55,6 +67,7 @@ export function optionsOf(selection: KeptSelection) {
     since,
   } = selection;
   return {
+    delivered: selection.delivered,
     failed,
     removed,
     quarantined,

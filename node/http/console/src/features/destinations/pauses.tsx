@@ -1,8 +1,9 @@
 import { type OperatorPause, Pauses } from "@proto/pauses_pb";
 import { Pause, Play } from "lucide-react";
 import { change, useRead } from "@/api";
+import { USER } from "@/features/choices";
 import { holdfast, shortTime, to } from "@/lib";
-import { Action, Age, Card, REASON, Table, TextLink } from "@/ui";
+import { Action, Age, Card, REASON, Table, TextLink, Warnings } from "@/ui";
 
 const { pauseBegin, pauseEnd, pauseList } = Pauses.method;
 
@@ -47,8 +48,11 @@ export function PauseButton({ destination }: { destination?: string }) {
           half: true,
           required: true,
           initial: destination,
+          errorsOf: ["destination", "nextHop", "sender"],
           placeholder: "big.example, or * for all",
+          when: ({ kind }) => kind !== "user",
         },
+        user: { ...USER, half: true, required: true, when: ({ kind }) => kind === "user" },
         duration: {
           label: "Duration",
           required: true,
@@ -57,16 +61,24 @@ export function PauseButton({ destination }: { destination?: string }) {
         },
         reason: { ...REASON, required: true },
       }}
-      command={({ kind, name, duration, reason }) =>
-        commandOf("pause", { [kind]: name }, { for: duration, reason })
+      command={({ kind, name, user, duration, reason }) =>
+        commandOf("pause", { [kind]: name || user }, { for: duration, reason })
       }
-      run={async ({ kind, name, duration, reason }) => {
-        const { until } = await change(pauseBegin, {
-          place: placeOf({ [kind]: name }),
+      run={async ({ kind, name, user, duration, reason }) => {
+        const { until, warning } = await change(pauseBegin, {
+          place: placeOf({ [kind]: name || user }),
           duration,
           reason,
         });
-        return until && `Paused until ${shortTime(until)}.`;
+        const text = until && `Paused until ${shortTime(until)}.`;
+        return warning ? (
+          <>
+            <p>{text}</p>
+            <Warnings of={{ warnings: [warning] }} />
+          </>
+        ) : (
+          text
+        );
       }}
     >
       New mail is still accepted and queued. The paused time does not count towards its expiry.

@@ -3,7 +3,7 @@ import { SuppressionTable } from "@proto/suppression_pb";
 import { errorText, hasCode, useRead } from "@/api";
 import { LiftButton } from "@/features/suppressions/LiftButton";
 import { label } from "@/lib";
-import { Notice, Text, Time } from "@/ui";
+import { Notice, Prose, Text, Time } from "@/ui";
 
 /** Shows nothing unless `address` is a whole address. */
 export function AddressSuppressions({ address }: { address: string }) {
@@ -15,7 +15,7 @@ export function AddressSuppressions({ address }: { address: string }) {
   if (hasCode(error, Code.Unavailable) || hasCode(error, Code.DeadlineExceeded)) {
     return (
       <Notice tone="neutral" title="Suppressions could not be checked.">
-        <Text>{errorText(error)}</Text>
+        <Prose>{errorText(error)}</Prose>
       </Notice>
     );
   }

@@ -1,9 +1,7 @@
-import { Explain } from "@proto/explain_pb";
 import type { MailEvent } from "@proto/history_pb";
-import { useRead } from "@/api";
-import { Advice, Explanation } from "@/features/destinations/Explanation";
-import { href, label, to } from "@/lib";
-import { Facts, Incomplete, Text } from "@/ui";
+import { ReplyAdvice } from "@/features/destinations/ReplyAdvice";
+import { href, to } from "@/lib";
+import { Facts } from "@/ui";
 import { hostOf, replyOf } from "./outcomes";
 
 /** By MailEvent.bounce_class. */
@@ -25,22 +23,9 @@ const BOUNCES: Record<string, [cause: string, remedy: string]> = {
 
 /** Why a next hop bounced or deferred the mail, and what to do. */
 export function ReplyCause({ event }: { event: MailEvent }) {
-  const { data } = useRead(
-    Explain.method.explainReply,
-    { reply: replyOf(event), host: hostOf(event.remote) },
-    { every: false, enabled: event.code >= 400 && !event.actor },
-  );
-  const [cause, remedy] = BOUNCES[event.bounceClass] ?? [];
-  const named = data && data.cause !== "other" && `${label(data.cause)}.`;
-  const waits = event.type === "deferred" && "Delivery is retried until the message expires.";
-  return (
-    <Facts
-      items={{
-        Cause: cause ?? named,
-        "What to do": data?.advice ? <Advice>{data.advice}</Advice> : remedy || waits,
-      }}
-    />
-  );
+  const [cause, advice] = BOUNCES[event.bounceClass] ?? [];
+  const reply = event.code >= 400 && !event.actor ? replyOf(event) : "";
+  return <ReplyAdvice reply={reply} host={hostOf(event.remote)} cause={cause} advice={advice} />;
 }
 
 function rejectionRemedy({
@@ -55,8 +40,8 @@ function rejectionRemedy({
     return (
       <>
         Compare the client's settings with{" "}
-        <a href={user ? to.sender(user) : href("senders")}>the sender's account</a>: its name,
-        password or key, and networks. Unknown names are not recorded.
+        <a href={user ? to.sender(user) : href("senders")}>the user's</a>: its name, password or
+        key, and networks. Unknown names are not recorded.
       </>
     );
   }
@@ -77,7 +62,7 @@ function rejectionRemedy({
     return (
       <>
         Correct what the reply names. To relay, the client must log in as{" "}
-        <a href={href("senders")}>a sender</a>, or the recipient's domain must be{" "}
+        <a href={href("senders")}>a user</a>, or the recipient's domain must be{" "}
         <a href={href("hosted")}>hosted here</a>.
       </>
     );
@@ -88,40 +73,3 @@ function rejectionRemedy({
 export const RejectionCause = ({ event }: { event: MailEvent }) => (
   <Facts items={{ "What to do": rejectionRemedy(event) }} />
 );
-
-/** What delays a queued message now. */
-export function WhyWaiting({ id }: { id: string }) {
-  const { data } = useRead(Explain.method.queueWhy, { queueId: id }, { every: 15_000 });
-  return (
-    <>
-      <Incomplete of={data} />
-      {data?.destinations.map(({ destination, lines }) => {
-        const telling = lines.filter(
-          ({ topic, advice }) => advice || ["now", "pause", "suppressed"].includes(topic),
-        );
-        return (
-          <section key={destination} className="message-section stack tight">
-            <h3>
-              Waiting for{" "}
-              <a href={to.destination(destination)}>
-                <Text>{destination}</Text>
-              </a>
-            </h3>
-            {telling.map((line) => (
-              <Facts
-                key={line.topic + line.text}
-                items={{
-                  [label(line.topic)]: <Explanation line={line} />,
-                  // The panel has a button for an earlier attempt.
-                  "What to do": !(line.topic === "now" && line.until) && line.advice && (
-                    <Advice>{line.advice}</Advice>
-                  ),
-                }}
-              />
-            ))}
-          </section>
-        );
-      })}
-    </>
-  );
-}

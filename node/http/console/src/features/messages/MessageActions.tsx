@@ -1,89 +1,76 @@
-import { Admin } from "@proto/admin_pb";
-import { Kept, type KeptCopy } from "@proto/kept_pb";
-import { RotateCw, Send } from "lucide-react";
-import { change } from "@/api";
-import { holdfast, plural, visible } from "@/lib";
-import { Action, REASON } from "@/ui";
-import { isDelivered, selectionOf } from "./useCopies";
+import { MessageState } from "@proto/admin_pb";
+import type { TracedMessage, TracedRecipient } from "@proto/history_pb";
+import { Looks } from "@proto/looks_pb";
+import { Eye } from "lucide-react";
+import { lazy } from "react";
+import { errorText } from "@/api";
+import { RedeliverButton } from "@/features/dead-letters/RedeliverButton";
+import { selectionOfCopies } from "@/features/dead-letters/selection";
+import { isPause } from "@/features/destinations/delays";
+import { QueueButton } from "@/features/queue/QueueButton";
+import { Boundary, Button, Dialog, openDialog, Prose } from "@/ui";
+import { isWaiting } from "./outcomes";
+import type { Source } from "./preview/content";
+import { useCopies } from "./useCopies";
+import type { Queued } from "./useQueued";
 
-export function RetryAction({ id }: { id: string }) {
+const Preview = lazy(() => import("./preview/Preview"));
+
+function PreviewButton({ source }: { source: Source }) {
+  const dialog = (
+    <Dialog title={`Content of ${source.id}`} wide>
+      <Boundary>
+        <Preview source={source} />
+      </Boundary>
+      <small>Each access is recorded in the audit log.</small>
+    </Dialog>
+  );
   return (
-    <Action
-      label="Retry now"
-      icon={RotateCw}
-      method={Admin.method.queueRetry}
-      fields={{ reason: REASON }}
-      command={({ reason }) => holdfast("queue retry", [id], { reason })}
-      run={async ({ reason }) => {
-        const { refused } = await change(Admin.method.queueRetry, { queueIds: [id], reason });
-        if (refused[0]) throw new Error(refused[0].reason);
-        return "The next attempt is due now.";
-      }}
-    >
-      Attempts the delivery now instead of at its scheduled time. Pauses and rate limits still
-      apply.
-    </Action>
+    <Button icon={Eye} method={Looks.method.queueCat} onClick={() => openDialog(dialog)}>
+      Show content
+    </Button>
   );
 }
 
-export function RedeliverAction({ id, copies }: { id: string; copies: KeptCopy[] }) {
-  const allDelivered = copies.every(isDelivered);
-  const select = (recipient: string) => ({
-    ...selectionOf(
-      id,
-      copies.filter((copy) => !recipient || copy.recipient === recipient),
-    ),
-    recipient,
-  });
-  const options = {
-    "": allDelivered ? "All" : "All that were not delivered",
-    ...Object.fromEntries(
-      copies.map(({ recipient, outcome }) => [recipient, `${visible(recipient)} (${outcome})`]),
-    ),
-  };
+interface Props {
+  id: string;
+  /** Absent if the history has been pruned. */
+  message?: TracedMessage;
+  /** Only this recipient's mail is redelivered. */
+  recipient?: TracedRecipient;
+  queued: Queued;
+}
+
+/** The same on every page that shows a message. */
+export function MessageActions({ id, message, recipient, queued: { entry, pending } }: Props) {
+  const { copies, known, error } = useCopies(id, message);
+  const own = copies.filter((copy) => !recipient || copy.recipient === recipient.address);
+  const held = entry?.state === MessageState.HELD;
+  const waits = message ? message.recipients.some(isWaiting) : Boolean(entry);
+  const stored = waits || copies.length > 0;
   return (
-    <Action
-      label="Redeliver"
-      title="Redeliver this message"
-      icon={Send}
-      method={Kept.method.redeliverBegin}
-      fields={{
-        recipient: { label: "Recipients", options, when: () => copies.length > 1 },
-        to: {
-          label: "Deliver to",
-          hint: "Another mailbox. Leave it empty for the original recipients.",
-        },
-        reason: REASON,
-      }}
-      command={({ recipient, to, reason }) => {
-        const { queueIds, domains, ...kinds } = { domains: undefined, ...select(recipient) };
-        return holdfast("redeliver", queueIds, {
-          ...kinds,
-          domain: domains,
-          "deliver-to": to,
-          reason,
-        });
-      }}
-      run={async ({ recipient, to, reason }) => {
-        const { job } = await change(Kept.method.redeliverBegin, {
-          selection: select(recipient),
-          to,
-          reason,
-        });
-        let state = await change(Kept.method.redeliverStep, { job });
-        while (!state.done) state = await change(Kept.method.redeliverStep, { job });
-        if (!state.messages) {
-          throw new Error(
-            "Nothing was queued: an earlier redelivery is waiting, the user is suspended, or the message may have arrived. The command with --dry-run says which.",
-          );
-        }
-        return `Queued ${plural(state.messages, "message")} for redelivery${state.skipped ? `, and skipped ${plural(state.skipped, "recipient")}` : ""}.`;
-      }}
-    >
-      Queues the kept copy under a new queue ID.
-      {allDelivered && " It was delivered before, so the recipient may get it twice."}
-      {copies.some(({ dsn }) => dsn === "delivered" || dsn === "pending") &&
-        " The sender is told of the failure, and may also send it again."}
-    </Action>
+    <div className="row">
+      {stored && (
+        <PreviewButton source={{ id, kept: waits ? undefined : selectionOfCopies(copies) }} />
+      )}
+      {!held && pending.some(({ delay }) => !isPause(delay)) && (
+        <QueueButton verb="retry" mail={[id]}>
+          Retry now
+        </QueueButton>
+      )}
+      <RedeliverButton copies={own} />
+      {entry &&
+        ([held ? "release" : "hold", "bounce", "remove"] as const).map((verb) => (
+          <QueueButton key={verb} verb={verb} mail={[id]} />
+        ))}
+      {!stored && known && !recipient?.redeliveries.length && (
+        <small>No copy is kept, so it cannot be read or sent again.</small>
+      )}
+      {!stored && error && (
+        <small>
+          Kept copies could not be checked: <Prose>{errorText(error)}</Prose>
+        </small>
+      )}
+    </div>
   );
 }

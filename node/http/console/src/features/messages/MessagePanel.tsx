@@ -1,138 +1,97 @@
-import { Admin, MessageState } from "@proto/admin_pb";
 import { History, type TracedMessage } from "@proto/history_pb";
-import { Looks } from "@proto/looks_pb";
-import { Eye } from "lucide-react";
-import { lazy } from "react";
-import { errorText, useRead } from "@/api";
-import { QueueButton } from "@/features/queue/QueueButton";
-import { here, useZone, visible } from "@/lib";
-import {
-  Boundary,
-  Button,
-  CopyButton,
-  closeDialog,
-  Dialog,
-  Incomplete,
-  Loaded,
-  Notice,
-  openDialog,
-  Panel,
-  Text,
-} from "@/ui";
-import { RejectionCause, WhyWaiting } from "./Cause";
-import { RedeliverAction, RetryAction } from "./MessageActions";
+import { useRead } from "@/api";
+import { DelayNotice } from "@/features/destinations/DelayNotice";
+import { here, navigate, useParams, useZone, visible } from "@/lib";
+import { CopyButton, Incomplete, Loaded, Notice, Panel, Select, Text } from "@/ui";
+import { RejectionCause } from "./Cause";
+import { MessageActions } from "./MessageActions";
 import { MessageFacts } from "./MessageFacts";
-import { isRejection, isWaiting, outcomeOf, outcomeTone, resultsOf } from "./outcomes";
-import type { Source } from "./preview/content";
+import {
+  isRejection,
+  isWaiting,
+  outcomeOf,
+  outcomeTone,
+  recipientOf,
+  resultsOf,
+  stateOf,
+  worstFirst,
+} from "./outcomes";
 import { sentence } from "./sentence";
 import { Timelines } from "./Timeline";
-import { selectionOf, useCopies } from "./useCopies";
+import { type Pending, useQueued } from "./useQueued";
 import "./messages.css";
-
-const Preview = lazy(() => import("./preview/Preview"));
 
 const TITLES: Record<string, string> = { rejected: "Rejected mail", login_failed: "Failed login" };
 
-function Summary({ message }: { message: TracedMessage }) {
-  const text = visible(sentence(message, useZone()));
-  return (
-    <div className="message-summary" data-tone={outcomeTone(outcomeOf(message))}>
-      <p>{text}</p>
-      <CopyButton text={text} label="Copy for a ticket" />
-    </div>
-  );
+interface SummaryProps {
+  message: TracedMessage;
+  address?: string;
+  pending: Pending[];
 }
 
-function PreviewButton({ source }: { source: Source }) {
-  const dialog = (
-    <Dialog title={`Content of ${source.id}`} wide>
-      <Boundary>
-        <Preview source={source} />
-      </Boundary>
-      <div className="row">
-        <small>Each access is recorded in the audit log.</small>
-        <Button className="push" onClick={closeDialog}>
-          Close
-        </Button>
-      </div>
-    </Dialog>
-  );
-  return (
-    <Button icon={Eye} method={Looks.method.queueCat} onClick={() => openDialog(dialog)}>
-      Show content
-    </Button>
-  );
-}
-
-/** The same on every page that shows a queued message. */
-function QueueButtons({ id }: { id: string }) {
-  const { data, error } = useRead(Admin.method.queueShow, { queueId: id });
-  if (!data || error) return null;
-  const first = data.message?.state === MessageState.HELD ? "release" : "hold";
-  return ([first, "bounce", "remove"] as const).map((verb) => (
-    <QueueButton key={verb} verb={verb} mail={[id]} />
-  ));
-}
-
-interface Props {
-  id: string;
-  /** The route without the panel. Default: the current one without `id`. */
-  close?: string;
-  /** The recipient to show first. */
-  recipient?: string;
-}
-
-/** Without `message`, as when the history has been pruned, it still offers the actions. */
-function Accepted({ id, recipient, message }: Props & { message?: TracedMessage }) {
-  const { copies, known, error } = useCopies(id, message);
-  const shown = useRead(
-    Admin.method.queueShow,
-    { queueId: id },
-    { enabled: !message, every: false },
-  );
-  const queued = message ? message.recipients.some(isWaiting) : shown.isSuccess;
-  const held = message?.recipients.some(({ outcome }) => outcome === "held");
-  const stored = queued || copies.length > 0;
+function Summary({ message, address, pending }: SummaryProps) {
+  const recipient = recipientOf(message, address);
+  const text = visible(sentence(message, useZone(), { address, pending }));
+  const choices = worstFirst(message).map((one) => [
+    one.address,
+    `${visible(one.address)} (${stateOf(one)})`,
+  ]);
   return (
     <>
-      <div className="row">
-        {stored && (
-          <PreviewButton source={{ id, kept: queued ? undefined : selectionOf(id, copies) }} />
-        )}
-        {queued && !held && <RetryAction id={id} />}
-        {copies.length > 0 && <RedeliverAction id={id} copies={copies} />}
-        {queued && <QueueButtons id={id} />}
-        {!stored && known && <small>No copy is kept, so it cannot be read or sent again.</small>}
-        {!stored && error && (
-          <small>
-            Kept copies could not be checked: <Text>{errorText(error)}</Text>
-          </small>
-        )}
+      {choices.length > 1 && (
+        <Select
+          label="Recipient"
+          options={{ "*": "All recipients", ...Object.fromEntries(choices) }}
+          value={recipient?.address ?? "*"}
+          onChange={(chosen) => navigate(here({ for: chosen }))}
+        />
+      )}
+      <div
+        className="message-summary"
+        data-tone={outcomeTone(recipient ? stateOf(recipient) : outcomeOf(message))}
+      >
+        <p>{text}</p>
+        <CopyButton text={text} label="Copy for a ticket" />
       </div>
-      {message && <Timelines message={message} first={recipient} />}
-      {queued && <WhyWaiting id={id} />}
     </>
   );
 }
 
+function Delays({ pending, address }: Omit<SummaryProps, "message">) {
+  const shown = pending.filter(({ status }) => !address || status.address === address);
+  const delays = new Map(shown.map(({ status, delay }) => [status.destination, delay]));
+  return [...delays].map(
+    ([destination, delay]) =>
+      delay && <DelayNotice key={destination} delay={delay} destination={destination} />,
+  );
+}
+
+interface Props {
+  id: string;
+  /** The recipient to describe, unless the route names one in `for`. */
+  recipient?: string;
+}
+
 /** One message, rejection or failed login: what became of it, why, and what can be done. */
-export function MessagePanel(props: Props) {
-  const { id, close = here({ id: undefined }) } = props;
+export function MessagePanel({ id, recipient: searched }: Props) {
   const query = useRead(History.method.trace, { queueId: id, withRejections: true });
   const message = query.data && resultsOf(query.data)[0];
+  const queued = useQueued(id, message ? message.recipients.some(isWaiting) : query.isFetched);
+  const { for: address = searched } = useParams();
+  const recipient = message && recipientOf(message, address);
   const first = message?.events[0];
   const rejection = message && isRejection(message) && first;
   return (
     <Panel
       key={id}
       title={<Text clip>{first?.subject || TITLES[first?.type ?? ""] || `Message ${id}`}</Text>}
-      close={close}
+      close={here({ id: undefined, for: undefined })}
     >
       <Loaded query={query}>
         {(response) => (
           <>
             {message ? (
-              <Summary message={message} />
+              <Summary message={message} address={address} pending={queued.pending} />
             ) : (
               <Notice tone="neutral">This node's history has no message with this ID.</Notice>
             )}
@@ -140,10 +99,16 @@ export function MessagePanel(props: Props) {
           </>
         )}
       </Loaded>
-      {rejection ? (
-        <RejectionCause event={rejection} />
-      ) : (
-        query.isFetched && <Accepted {...props} message={message} />
+      {rejection && <RejectionCause event={rejection} />}
+      {!rejection && query.isFetched && (
+        <>
+          <MessageActions id={id} message={message} recipient={recipient} queued={queued} />
+          <Incomplete of={queued.shown} />
+          <Delays pending={queued.pending} address={recipient?.address} />
+          {message && (
+            <Timelines message={message} only={address === "*" ? undefined : recipient} />
+          )}
+        </>
       )}
       {message && <MessageFacts message={message} />}
     </Panel>

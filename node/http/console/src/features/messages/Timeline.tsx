@@ -1,6 +1,11 @@
-import type { MailEvent, TracedMessage, TracedRecipient } from "@proto/history_pb";
+import type {
+  MailEvent,
+  TracedMessage,
+  TracedRecipient,
+  TracedRedelivery,
+} from "@proto/history_pb";
 import { useState } from "react";
-import { label, plural } from "@/lib";
+import { here, label, plural, to } from "@/lib";
 import { AddressLink, Badge, Button, StatusIcon, Text, Time } from "@/ui";
 import { AddressSuppressions } from "./AddressSuppressions";
 import { ReplyCause } from "./Cause";
@@ -9,6 +14,7 @@ import {
   eventsOf,
   foldDeferrals,
   hostOf,
+  isWaiting,
   outcomeTone,
   replyOf,
   type Step,
@@ -71,6 +77,26 @@ function StepItem({ event, earlier }: Step) {
   );
 }
 
+function RedeliveryItem({ queueId, time, to: address, outcome }: TracedRedelivery) {
+  return (
+    <li>
+      <StatusIcon tone={outcomeTone(outcome)} />
+      <div>
+        <div className="row">
+          <strong>{outcome === "delivered" ? "Redelivered" : `Redelivery ${outcome}`}</strong>
+          <span className="soft push">
+            <Time at={time} />
+          </span>
+        </div>
+        to{" "}
+        <a href={here({ id: queueId, for: address })}>
+          <Text>{address}</Text>
+        </a>
+      </div>
+    </li>
+  );
+}
+
 function RecipientTimeline({
   message,
   recipient,
@@ -81,7 +107,8 @@ function RecipientTimeline({
   const { address, original, outcome } = recipient;
   const events = eventsOf(message, address);
   const failure =
-    ["bounced", "deferred", "expired"].includes(outcome) && decidingEvent(message, recipient);
+    ["bounced", "deferred", "expired"].includes(stateOf(recipient)) &&
+    decidingEvent(message, recipient);
   return (
     <section className="message-section stack tight">
       <div className="row">
@@ -101,8 +128,14 @@ function RecipientTimeline({
         {foldDeferrals(events).map((step) => (
           <StepItem key={(step.earlier[0] ?? step.event).id} {...step} />
         ))}
+        {recipient.redeliveries.map((one) => (
+          <RedeliveryItem key={one.queueId} {...one} />
+        ))}
       </ol>
       {failure && <ReplyCause event={failure} />}
+      {isWaiting(recipient) && (
+        <a href={to.destination(address.replace(/.*@/, "").toLowerCase())}>Show the destination</a>
+      )}
       {(outcome === "suppressed" || events.some((event) => event.suppresses)) && (
         <AddressSuppressions address={address} />
       )}
@@ -110,12 +143,10 @@ function RecipientTimeline({
   );
 }
 
-/** One for each recipient: `first`, and then those that need attention. */
-export function Timelines({ message, first }: { message: TracedMessage; first?: string }) {
+/** One for each recipient: those that need attention come first. */
+export function Timelines({ message, only }: { message: TracedMessage; only?: TracedRecipient }) {
   const [limit, setLimit] = useState(RECIPIENTS_AT_ONCE);
-  const recipients = worstFirst(message).sort(
-    (a, b) => Number(b.address === first) - Number(a.address === first),
-  );
+  const recipients = only ? [only] : worstFirst(message);
   return (
     <>
       {recipients.slice(0, limit).map((one) => (

@@ -16,24 +16,51 @@ const TONES: Record<string, Tone> = {
   removed: "neutral",
   queued: "info",
   accepted: "info",
+  redelivered: "well",
   delivered: "well",
 };
 const ORDER = Object.keys(TONES);
 
 export const outcomeTone = (outcome: string): Tone => TONES[outcome] ?? "neutral";
 
-export const isWaiting = ({ outcome }: TracedRecipient) =>
+export const isWaiting = ({ outcome }: { outcome: string }) =>
   ["queued", "deferred", "held"].includes(outcome);
 
 export const isRejection = ({ events: [first] }: TracedMessage) =>
   first?.type === "rejected" || first?.type === "login_failed";
 
 export function worstFirst({ recipients }: TracedMessage): TracedRecipient[] {
-  return [...recipients].sort((a, b) => ORDER.indexOf(a.outcome) - ORDER.indexOf(b.outcome));
+  return [...recipients].sort((a, b) => ORDER.indexOf(stateOf(a)) - ORDER.indexOf(stateOf(b)));
 }
 
-export const stateOf = ({ outcome, quarantined }: TracedRecipient) =>
-  quarantined ? "quarantined" : outcome;
+export function stateOf({ outcome, quarantined, redeliveries }: TracedRecipient): string {
+  if (quarantined) return "quarantined";
+  const failed = outcome !== "delivered" && !isWaiting({ outcome });
+  return failed && redeliveries.some((one) => one.outcome === "delivered")
+    ? "redelivered"
+    : outcome;
+}
+
+/** Without the archive copies that rules add. */
+export const addresseesOf = (message: TracedMessage) =>
+  worstFirst(message).filter(({ address }) => !message.events[0]?.archiveCopies.includes(address));
+
+/** The recipient with this address, or else the only one. */
+export function recipientOf(message: TracedMessage, address?: string) {
+  const [only, second] = addresseesOf(message);
+  return message.recipients.find((one) => one.address === address) ?? (second ? undefined : only);
+}
+
+/** The node narrows a result's recipients by addresses and status, but not by plain words. */
+export function narrowedTo(text: string, message: TracedMessage): TracedMessage {
+  const words = text.toLowerCase().match(/[^\s"]+/g) ?? [];
+  const hits = message.recipients.map(
+    ({ address, original }) =>
+      words.filter((word) => `${address} ${original}`.toLowerCase().includes(word)).length,
+  );
+  const most = Math.max(...hits);
+  return { ...message, recipients: message.recipients.filter((_, at) => hits[at] === most) };
+}
 
 export function outcomeOf(message: TracedMessage): string {
   const [worst] = worstFirst(message);
@@ -47,7 +74,8 @@ export function resultsOf({ messages, rejections }: TraceResponse): TracedMessag
 
 /** "550 5.1.1 No such user". */
 export function replyOf({ code, enhanced, text }: MailEvent): string {
-  return [code, !text.startsWith(enhanced) && enhanced, text].filter(Boolean).join(" ");
+  // A refusal that is deferred has the status 4.x.x, although its text begins with 5.x.x.
+  return [code, !/^[245]\.\d+\.\d+/.test(text) && enhanced, text].filter(Boolean).join(" ");
 }
 
 /** The name in "mx1.big.example [192.0.2.1]:25", or the address in "192.0.2.7:50112". */

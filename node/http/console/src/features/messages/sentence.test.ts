@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
+import { Delay_Kind, DelaySchema, RecipientStatusSchema } from "@proto/admin_pb";
 import { TracedMessageSchema } from "@proto/history_pb";
-import { eventsOf, foldDeferrals } from "./outcomes";
+import { eventsOf, foldDeferrals, narrowedTo } from "./outcomes";
 import { sentence } from "./sentence";
 
 const attempt = (type: string, to: string, attempts: number, code: number) => ({
@@ -34,11 +35,48 @@ test("a delivery names the host, the time with its zone, and the attempt", () =>
   );
 });
 
-test("a delivery to one recipient does not hide the bounce of another", () => {
-  assert.equal(
-    sentence(both, "UTC"),
-    "2 recipients: 1 bounced, 1 delivered. For bob@b: Bounced by mx1.big.example at 1970-01-01 09:19 UTC: “550 Text”.",
+test("other recipients are only counted", () => {
+  assert.equal(sentence(both, "UTC"), "2 recipients: 1 bounced, 1 delivered.");
+  assert.match(
+    sentence(both, "UTC", { address: "jane@b" }),
+    /^For jane@b: Delivered [^@“]* The message has 1 other recipient\.$/,
   );
+  assert.match(sentence(narrowedTo("Jane invoice", both), "UTC"), /^Delivered/);
+});
+
+const deferred = create(TracedMessageSchema, {
+  events: [
+    { ...attempt("deferred", "jane@b", 1, 554), enhanced: "4.7.1", text: "5.7.1 <Jane@b>, bob@b." },
+  ],
+  recipients: [{ address: "jane@b", outcome: "deferred" }],
+});
+
+test("a reply keeps its own status, and loses other people's addresses", () => {
+  assert.ok(sentence(deferred, "UTC").endsWith("“554 5.7.1 <Jane@b>, [another address].”."));
+});
+
+test("queued mail has its present delay, and no time in the past", () => {
+  const status = create(RecipientStatusSchema, {
+    address: "jane@b",
+    attempts: 1,
+    nextAttempt: { seconds: 60n },
+  });
+  const told = (kind?: Delay_Kind, automatic = false) => {
+    const delay = kind
+      ? create(DelaySchema, { kind, automatic, until: { seconds: 600n }, reason: "bob@b" })
+      : undefined;
+    return sentence(deferred, "UTC", { pending: [{ status, delay }], now: 120_000 }).replace(
+      /.*”\. /,
+      "",
+    );
+  };
+  assert.equal(told(), "The next attempt is made as soon as possible.");
+  assert.equal(
+    told(Delay_Kind.PAUSE),
+    "Delivery is paused until 1970-01-01 00:10 UTC. It is sent when the pause ends.",
+  );
+  assert.match(told(Delay_Kind.PAUSE, true), /^\D*a trial delivery succeeds\.$/);
+  assert.match(told(Delay_Kind.BACKOFF), /^The receiving server [^@]* not before 1970-01-01 00:10/);
 });
 
 test("a recipient's repeated deferrals are folded", () => {

@@ -1,5 +1,5 @@
 import type { TracedMessage } from "@proto/history_pb";
-import { Kept, type KeptCopy, type KeptListResponse } from "@proto/kept_pb";
+import { Kept, type KeptListResponse } from "@proto/kept_pb";
 import { usePages } from "@/api";
 import { isRejection } from "./outcomes";
 
@@ -10,20 +10,11 @@ const PAGING = {
     nextPageToken.length ? { pageToken: nextPageToken } : undefined,
 };
 
-export const isDelivered = (copy: KeptCopy) => copy.outcome === "delivered";
-
-/** Selects a message's copies that are of the same kind as the first of `copies`. */
-export function selectionOf(id: string, copies: KeptCopy[]) {
-  if (!copies[0] || !isDelivered(copies[0])) return { queueIds: [id], ...UNDELIVERED };
-  const domains = new Set(copies.map(({ recipient }) => recipient.replace(/.*@/, "")));
-  return { queueIds: [id], delivered: true, domains: [...domains] };
-}
-
 /** The kept copies of a message, dead letters first. */
 export function useCopies(id: string, message: TracedMessage | undefined) {
   const letters = usePages(
     Kept.method.keptList,
-    { selection: selectionOf(id, []), pageSize: 1000 },
+    { selection: { queueIds: [id], ...UNDELIVERED }, pageSize: 1000 },
     { ...PAGING, enabled: !message || !isRejection(message) },
   );
   // Delivered copies are indexed by domain and time, but not by id.

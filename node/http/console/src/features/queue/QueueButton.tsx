@@ -3,6 +3,7 @@ import { count, duration, holdfast, label, plural } from "@/lib";
 import {
   Button,
   type ButtonProps,
+  countToConfirm,
   ErrorNotice,
   FormDialog,
   Incomplete,
@@ -13,8 +14,8 @@ import {
   REASON,
 } from "@/ui";
 import { type Conditions, filterOf, optionsOf } from "./filter";
-import { exceeds, type Tally, tally } from "./tally";
-import { typedCount, useDryRun } from "./useDryRun";
+import { amount, exceeds, type Tally, tally } from "./tally";
+import { useDryRun } from "./useDryRun";
 import { VERBS, type Verb } from "./verbs";
 
 interface QueueActionProps {
@@ -27,14 +28,10 @@ interface QueueActionProps {
 /** A dry run of a reroute needs a target, which does not affect the count. */
 const ANY_DOMAIN = "example.com";
 
-function amount({ messages, mailings }: Tally): string {
-  const also = mailings.length > 0 ? ` and ${plural(mailings.length, "mailing")}` : "";
-  return plural(messages, "message") + also;
-}
-
 /** A mailing can have any number of recipients, which the count does not include. */
 const confirmation = ({ messages, mailings }: Tally) =>
-  typedCount(messages) ?? (mailings.length > 0 ? plural(mailings.length, "mailing") : undefined);
+  countToConfirm(messages) ??
+  (mailings.length > 0 ? plural(mailings.length, "mailing") : undefined);
 
 const Cancellations = ({ sum }: { sum: Tally }) =>
   sum.mailings.length > 0 && (
@@ -99,6 +96,7 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
         via: {
           label: "Use the route of",
           placeholder: "other.example",
+          errorsOf: ["toDestination"],
           required: true,
           when: () => verb === "reroute",
         },

@@ -1,6 +1,7 @@
 import { Admin, MessageState, type QueueEntry } from "@proto/admin_pb";
 import { type ReactNode, useState } from "react";
 import { usePages } from "@/api";
+import { causeOf, isPause } from "@/features/destinations/delays";
 import { count, here, toMs, useParams } from "@/lib";
 import {
   AddressLink,
@@ -19,27 +20,41 @@ import { type Conditions, filterOf } from "./filter";
 import { QueueButton } from "./QueueButton";
 import type { Verb } from "./verbs";
 
-function StateBadge({ state, quarantined }: QueueEntry) {
+function StateBadge({ state, quarantined, delay }: QueueEntry) {
   if (quarantined) return <Badge tone="trouble">Quarantined</Badge>;
   if (state === MessageState.HELD) return <Badge>Held</Badge>;
+  if (delay && state !== MessageState.IN_DOUBT)
+    return <Badge tone="attention">{isPause(delay) ? "Paused" : "Delayed"}</Badge>;
   if (state === MessageState.ACTIVE) return <Badge tone="info">Active</Badge>;
   return (
     <Badge tone="attention">{state === MessageState.IN_DOUBT ? "In doubt" : "Deferred"}</Badge>
   );
 }
 
-function NextAttempt({ state, nextAttempt }: QueueEntry) {
+function NextAttempt({ state, nextAttempt, delay }: QueueEntry) {
   if (state === MessageState.HELD || !nextAttempt) return <None />;
-  return toMs(nextAttempt) > Date.now() ? <Age at={nextAttempt} /> : "due";
+  const next = Math.max(toMs(nextAttempt), toMs(delay?.until ?? 0));
+  if (next > Date.now()) return <Age at={next} />;
+  return delay ? "waiting" : "due";
 }
+
+function reasonOf({ heldReason, delay, stateReason, lastStatus }: QueueEntry) {
+  if (heldReason) return heldReason;
+  if (delay) return (!isPause(delay) && lastStatus) || delay.reason || causeOf(delay);
+  return stateReason || lastStatus || <span className="soft">No attempt yet</span>;
+}
+
+/** The row names the first of several recipients, who need not be the one that is looked for. */
+const open = ({ queueId, recipient, recipientsOpen }: QueueEntry) =>
+  here({ id: queueId, for: recipientsOpen === 1 ? recipient : undefined });
 
 const COLUMNS: Column<QueueEntry>[] = [
   {
     title: "Recipient",
-    kind: "grow",
-    cell: ({ queueId, recipient, recipientsOpen }) => (
-      <TextLink href={here({ id: queueId })}>
-        {(recipient || queueId) + (recipientsOpen > 1 ? ` +${recipientsOpen - 1}` : "")}
+    cell: (row) => (
+      <TextLink href={open(row)}>
+        {(row.recipient || row.queueId) +
+          (row.recipientsOpen > 1 ? ` +${row.recipientsOpen - 1}` : "")}
       </TextLink>
     ),
   },
@@ -49,14 +64,11 @@ const COLUMNS: Column<QueueEntry>[] = [
     optional: true,
     cell: (row) => <AddressLink address={row.sender} from />,
   },
-  { title: "Subject", kind: "grow", optional: true, cell: (row) => row.subject },
+  { title: "Subject", kind: "wrap", optional: true, cell: (row) => row.subject },
   {
     title: "Reason",
     kind: "grow",
-    cell: (row) =>
-      row.heldReason ||
-      row.stateReason ||
-      row.lastStatus || <span className="soft">No attempt yet</span>,
+    cell: reasonOf,
   },
   { title: "Age", kind: "number", cell: (row) => <Age at={row.accepted} bare /> },
   {
@@ -138,7 +150,7 @@ export function QueuedMessages({ conditions, verbs, empty }: QueuedMessagesProps
             rows={rows}
             columns={columns}
             rowKey={(row) => row.queueId}
-            rowHref={(row) => here({ id: row.queueId })}
+            rowHref={open}
             selected={id}
             more={query.more}
             pageRows={50}

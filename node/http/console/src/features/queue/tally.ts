@@ -1,5 +1,6 @@
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { QueueActionResponse } from "@proto/admin_pb";
+import { plural } from "@/lib/format";
 
 export interface Tally extends Pick<QueueActionResponse, "refused" | "lateGroups" | "mailings"> {
   messages: number;
@@ -47,4 +48,10 @@ export function exceeds<T extends Pick<Tally, "messages" | "mailings">>(now: T, 
     now.messages > agreed.messages * GROWTH_MAX ||
     now.mailings.some((id) => !agreed.mailings.includes(id))
   );
+}
+
+/** "3 messages and 1 mailing". */
+export function amount({ messages, mailings }: Tally): string {
+  const also = mailings.length > 0 ? ` and ${plural(mailings.length, "mailing")}` : "";
+  return plural(messages, "message") + also;
 }

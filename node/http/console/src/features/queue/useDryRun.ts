@@ -1,10 +1,5 @@
 import { useEffect, useEffectEvent, useState } from "react";
 
-const UNTYPED_COUNT_MAX = 100;
-
-/** What must be typed before so many messages are destroyed, if anything. */
-export const typedCount = (total = 0) => (total > UNTYPED_COUNT_MAX ? String(total) : undefined);
-
 /** Counts once for each `key`. A query would be refreshed, and change what the user has agreed to. */
 export function useDryRun<T>(run: (signal: AbortSignal) => Promise<T>, key = "") {
   const [state, setState] = useState<{ key?: string; counted?: T; error?: unknown }>({});

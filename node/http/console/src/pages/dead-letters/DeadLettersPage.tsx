@@ -1,5 +1,7 @@
 import { useState } from "react";
+import { USER } from "@/features/choices";
 import { KINDS, selectionOf } from "@/features/dead-letters/selection";
+import { CAUSES } from "@/features/destinations/causes";
 import { MessagePanel } from "@/features/messages/MessagePanel";
 import { attempt, FilterBar } from "@/features/queue/FilterBar";
 import { checkNames } from "@/features/queue/filter";
@@ -12,9 +14,18 @@ const FIELDS = {
   domain: { label: "Recipient domain" },
   recipient: { label: "Recipient" },
   sender: { label: "Sender", placeholder: "Address, @domain or <>" },
-  user: { label: "User" },
+  user: { ...USER, placeholder: "Any" },
   since: { label: "Within the last", placeholder: "12h" },
-  cause: { label: "Cause", placeholder: "As in reply_rules" },
+  cause: {
+    label: "Cause",
+    placeholder: "Any",
+    options: {
+      ...CAUSES,
+      operator: "An operator ended it",
+      quarantine: "Its quarantine expired",
+      other: "Other",
+    },
+  },
   job: { label: "Failed in job" },
 };
 
@@ -22,7 +33,7 @@ function FilteredLetters() {
   const params = useParams();
   const [opened] = useState(Date.now);
   const { value: selection, error } = attempt(() => {
-    checkNames(params, FIELDS, ["id", "kind", "tab"]);
+    checkNames(params, FIELDS, ["id", "for", "kind", "tab"]);
     return selectionOf(params, opened);
   });
   return (
@@ -47,9 +58,9 @@ export default function DeadLettersPage() {
     <Page
       title="Dead letters"
       description="Mail that bounced, expired or was removed. It can be delivered again while it is kept."
-      panel={id && <MessagePanel key={id} id={id} close={here({ id: undefined })} />}
+      panel={id && <MessagePanel key={id} id={id} />}
     >
-      <Tabs tabs={{ "": "Kept mail", jobs: "Redeliveries" }} />
+      <Tabs tabs={{ "": "Dead letters", jobs: "Redeliveries" }} />
       {tab === "jobs" ? <Redeliveries /> : <FilteredLetters key={since} />}
     </Page>
   );

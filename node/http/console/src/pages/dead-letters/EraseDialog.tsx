@@ -2,9 +2,9 @@ import { Kept, type KeptSelection } from "@proto/kept_pb";
 import { allPages, change } from "@/api";
 import { nextPage, untilNow } from "@/features/dead-letters/calls";
 import { optionsOf } from "@/features/dead-letters/selection";
-import { typedCount, useDryRun } from "@/features/queue/useDryRun";
+import { useDryRun } from "@/features/queue/useDryRun";
 import { holdfast, plural } from "@/lib";
-import { ErrorNotice, FormDialog, Loading, REASON } from "@/ui";
+import { countToConfirm, ErrorNotice, FormDialog, Loading, REASON } from "@/ui";
 
 const { keptPurge } = Kept.method;
 
@@ -25,7 +25,7 @@ export function EraseDialog({ selection }: { selection: KeptSelection }) {
       submit="Erase"
       danger
       disabled={!counted?.copies}
-      confirm={typedCount(counted?.copies)}
+      confirm={countToConfirm(counted?.copies)}
       fields={{ reason: { ...REASON, required: true } }}
       command={({ reason }) =>
         holdfast("kept purge", selection.queueIds, { ...optionsOf(selection), reason })

@@ -1,10 +1,10 @@
 import { Kept, type KeptCopy, type KeptSelection } from "@proto/kept_pb";
 import { Send, Trash2 } from "lucide-react";
 import { usePages, useRead } from "@/api";
-import { nextPage } from "@/features/dead-letters/calls";
+import { nextPage, useMayRedeliverAny } from "@/features/dead-letters/calls";
+import { RedeliverButton } from "@/features/dead-letters/RedeliverButton";
 import { RedeliverDialog } from "@/features/dead-letters/RedeliverDialog";
-import { selectionOfCopy } from "@/features/dead-letters/selection";
-import { bytes, here, label, plural, useParams } from "@/lib";
+import { bytes, here, href, label, plural, useParams } from "@/lib";
 import {
   AddressLink,
   Age,
@@ -34,15 +34,10 @@ const TOLD: Record<string, string> = {
 
 function Recovery({ copy }: { copy: KeptCopy }) {
   if (copy.redelivery) return <a href={here({ id: copy.redelivery })}>Queued again</a>;
-  return (
-    <Button
-      method={redeliverBegin}
-      onClick={() => openDialog(<RedeliverDialog selection={selectionOfCopy(copy)} />)}
-    >
-      Redeliver
-    </Button>
-  );
+  return <RedeliverButton copies={[copy]} />;
 }
+
+const open = (copy: KeptCopy) => here({ id: copy.queueId, for: copy.recipient });
 
 const COLUMNS: Column<KeptCopy>[] = [
   { title: "Ended", optional: true, cell: (copy) => <Time at={copy.ended} /> },
@@ -54,8 +49,7 @@ const COLUMNS: Column<KeptCopy>[] = [
   },
   {
     title: "Recipient",
-    kind: "grow",
-    cell: (copy) => <TextLink href={here({ id: copy.queueId })}>{copy.recipient}</TextLink>,
+    cell: (copy) => <TextLink href={open(copy)}>{copy.recipient}</TextLink>,
   },
   {
     title: "Sender",
@@ -66,7 +60,7 @@ const COLUMNS: Column<KeptCopy>[] = [
   {
     title: "Reason",
     kind: "grow",
-    cell: (copy) => (copy.redirectedTo ? `Delivered to ${copy.redirectedTo} instead` : copy.reason),
+    cell: (copy) => (copy.redirectedTo ? `Redelivered to ${copy.redirectedTo}` : copy.reason),
   },
   {
     title: "Sender told",
@@ -86,7 +80,8 @@ const COLUMNS: Column<KeptCopy>[] = [
 const keyOf = (copy: KeptCopy) => `${copy.queueId} ${copy.recipient}`;
 
 export function Letters({ selection }: { selection: KeptSelection }) {
-  const { id } = useParams();
+  const { id, for: address } = useParams();
+  const unrestricted = useMayRedeliverAny();
   const query = usePages(keptList, { selection }, { rows: (page) => page.copies, next: nextPage });
   const { data: total } = useRead(
     keptShow,
@@ -98,7 +93,7 @@ export function Letters({ selection }: { selection: KeptSelection }) {
   const recoverable = selection.failed
     ? { ...selection, removed: false, quarantined: false }
     : selection;
-  const shown = query.data?.find((copy) => copy.queueId === id);
+  const shown = query.data?.find((copy) => copy.queueId === id && copy.recipient === address);
   return (
     <Card
       title={
@@ -108,7 +103,8 @@ export function Letters({ selection }: { selection: KeptSelection }) {
       }
       note={`${query.more && total ? `${bytes(total.bytes)}, ` : ""}oldest first`}
       actions={
-        listed > 0 && (
+        listed > 0 &&
+        unrestricted && (
           <>
             <Button
               icon={Send}
@@ -135,13 +131,13 @@ export function Letters({ selection }: { selection: KeptSelection }) {
             rows={rows}
             columns={COLUMNS}
             rowKey={keyOf}
-            rowHref={(copy) => here({ id: copy.queueId })}
+            rowHref={open}
             selected={shown && keyOf(shown)}
             more={query.more}
             empty={
               <Empty title="No dead letters match">
-                The policy's <code>dead_letters</code> sets how long failed and removed mail is
-                kept.
+                The <a href={href("settings", { field: "dead_letters" })}>settings</a> say how long
+                failed and removed mail is kept.
               </Empty>
             }
           />

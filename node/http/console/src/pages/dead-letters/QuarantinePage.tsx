@@ -12,7 +12,7 @@ export default function QuarantinePage() {
   const narrowed = conditionsOf(params, QUEUE_FIELDS);
   const conditions = { ...narrowed, quarantined: "on" };
   const { error } = attempt(() => {
-    checkNames(params, QUEUE_FIELDS, ["id"]);
+    checkNames(params, QUEUE_FIELDS, ["id", "for"]);
     return filterOf(conditions);
   });
   return (
@@ -42,8 +42,8 @@ export default function QuarantinePage() {
                   : "Nothing is in quarantine"
               }
             >
-              Content filters are set with <code>milters</code> in the{" "}
-              <a href={href("policy")}>policy</a>.
+              Content filters are added in the{" "}
+              <a href={href("settings", { field: "milters" })}>settings</a>.
             </Empty>
           }
         />

@@ -1,6 +1,6 @@
 import { Kept, type RedeliveryJob } from "@proto/kept_pb";
 import { useRead } from "@/api";
-import { runJob } from "@/features/dead-letters/calls";
+import { runJob, useMayRedeliverAny } from "@/features/dead-letters/calls";
 import { holdfast, href } from "@/lib";
 import { Action, Badge, Card, type Column, CountLink, Empty, Loaded, Table, Time } from "@/ui";
 
@@ -56,6 +56,7 @@ const COLUMNS: Column<RedeliveryJob>[] = [
 ];
 
 export function Redeliveries() {
+  const unrestricted = useMayRedeliverAny();
   const query = useRead(Kept.method.redeliverList, {});
   return (
     <Card>
@@ -64,7 +65,7 @@ export function Redeliveries() {
           <Table
             label="Redeliveries"
             rows={jobs}
-            columns={COLUMNS}
+            columns={COLUMNS.filter(({ kind }) => unrestricted || kind !== "actions")}
             rowKey={({ job }) => job}
             empty={
               <Empty title="No redeliveries yet">Choose Redeliver beside a dead letter.</Empty>

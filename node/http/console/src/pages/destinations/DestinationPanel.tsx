@@ -2,20 +2,20 @@ import { Debug } from "@proto/debug_pb";
 import { Explain } from "@proto/explain_pb";
 import type { DestinationLook } from "@proto/overview_pb";
 import { Routes, type RouteTestResponse } from "@proto/routes_pb";
-import { Plug, Radio } from "lucide-react";
+import { Plug, Radio, Settings } from "lucide-react";
 import { read, useRead } from "@/api";
+import { DelayNotice } from "@/features/destinations/DelayNotice";
 import { lastHour, useDestinations } from "@/features/destinations/Domains";
-import { Advice, Explanation } from "@/features/destinations/Explanation";
+import { isPause } from "@/features/destinations/delays";
 import { PauseButton, ResumeButton } from "@/features/destinations/pauses";
+import { ReplyAdvice } from "@/features/destinations/ReplyAdvice";
 import { QueueButton } from "@/features/queue/QueueButton";
 import { count, here, holdfast, href, to } from "@/lib";
 import {
   Action,
   Button,
-  Facts,
   Figure,
   Loaded,
-  NodeLink,
   Notice,
   openDialog,
   Panel,
@@ -24,6 +24,7 @@ import {
   toneOf,
 } from "@/ui";
 import { FollowDialog } from "./FollowDialog";
+import { RouteFacts } from "./RouteFacts";
 
 const ROUTE_TEST_TIMEOUT_MS = 60_000;
 /** An explanation asks the DNS. */
@@ -53,60 +54,22 @@ function RouteTestResult({ ok, nodeId, route, steps }: RouteTestResponse) {
   );
 }
 
-function RouteFacts({ destination }: { destination: string }) {
-  const query = useRead(
-    Explain.method.explainRecipient,
-    { recipient: `postmaster@${destination}` },
-    { every: EXPLAIN_EVERY_MS },
-  );
-  return (
-    <Loaded query={query}>
-      {({ nodeId, lines }) => {
-        const about = (topic: string) =>
-          lines
-            .filter((line) => line.topic === topic)
-            .map((line) => (
-              <div key={line.text}>
-                <Explanation line={line} />
-                {line.advice && (
-                  <p className="soft">
-                    <Advice>{line.advice}</Advice>
-                  </p>
-                )}
-              </div>
-            ));
-        const items = lines.map(({ topic }) => [
-          topic.charAt(0).toUpperCase() + topic.slice(1),
-          about(topic),
-        ]);
-        return (
-          <>
-            <h3>
-              Route from <NodeLink id={nodeId} />
-            </h3>
-            <Facts items={Object.fromEntries(items)} />
-          </>
-        );
-      }}
-    </Loaded>
-  );
-}
-
-function Summary(look: DestinationLook) {
-  const { destination, mood, meaning, lastAnswer, pauseReason, pausedUntil } = look;
+function Summary({ look, delayed }: { look: DestinationLook; delayed: boolean }) {
+  const { destination, mood, lastAnswer, pauseReason, pausedUntil } = look;
   const tone = toneOf(mood);
   return (
     <>
-      {(pauseReason || lastAnswer) && (
+      {!delayed && (pauseReason || lastAnswer) && (
         <Notice
           tone={tone === "well" ? "info" : tone}
-          title={pausedUntil ? "Delivery is paused." : meaning && <Text>{meaning}</Text>}
+          title={pausedUntil ? "Delivery is paused." : "Last failure"}
         >
           <p>
             <Text mono={!pauseReason}>{pauseReason || lastAnswer}</Text>
           </p>
         </Notice>
       )}
+      {lastAnswer && !pauseReason && <ReplyAdvice reply={lastAnswer} cause={look.meaning} />}
       <div className="figures">
         <Figure
           label="Queued"
@@ -133,18 +96,27 @@ function Summary(look: DestinationLook) {
 
 export function DestinationPanel({ destination }: { destination: string }) {
   const look = useDestinations().data?.destinations.find((one) => one.destination === destination);
+  const route = useRead(
+    Explain.method.explainRecipient,
+    { recipient: destination },
+    { every: EXPLAIN_EVERY_MS },
+  );
+  const delay = route.error ? undefined : route.data?.delay;
+  const paused = isPause(delay) || Boolean(look?.pausedUntil);
   const { routeTest } = Routes.method;
   return (
     <Panel title={<Text>{destination}</Text>} close={here({ name: undefined })}>
-      {look && <Summary {...look} />}
+      {delay && <DelayNotice delay={delay} destination={destination} />}
+      {look && <Summary look={look} delayed={Boolean(delay)} />}
       <div className="row">
-        <QueueButton verb="retry" mail={{ destination }}>
-          Retry now
-        </QueueButton>
-        {look?.pausedUntil ? (
+        {!paused && (
+          <QueueButton verb="retry" mail={{ destination }}>
+            Retry now
+          </QueueButton>
+        )}
+        {!paused && <PauseButton destination={destination} />}
+        {paused && !isPause(delay) && (
           <ResumeButton subject={destination} scope={{ destination }} />
-        ) : (
-          <PauseButton destination={destination} />
         )}
         <Action
           label="Test route"
@@ -176,8 +148,12 @@ export function DestinationPanel({ destination }: { destination: string }) {
         >
           Follow SMTP
         </Button>
+        <a className="button" href={href("settings", { destination })}>
+          <Settings aria-hidden />
+          Settings
+        </a>
       </div>
-      <RouteFacts destination={destination} />
+      <Loaded query={route}>{(facts) => <RouteFacts {...facts} />}</Loaded>
       <p className="row">
         <a href={to.search({ to: `@${destination}` })}>Messages</a>
         <a href={href("statistics", { by: "destination", name: destination })}>Statistics</a>

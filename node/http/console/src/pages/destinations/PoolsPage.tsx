@@ -144,8 +144,8 @@ export default function PoolsPage() {
           pools.length === 0 ? (
             <Card>
               <Empty title="No IP pools">
-                To send streams from separate addresses, add <code>pools</code> to the{" "}
-                <a href={href("policy")}>policy</a>.
+                To send streams from separate addresses, add a pool in the{" "}
+                <a href={href("settings", { field: "pools" })}>settings</a>.
               </Empty>
             </Card>
           ) : (

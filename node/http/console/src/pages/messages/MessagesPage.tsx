@@ -79,14 +79,17 @@ export default function MessagesPage() {
         )
       }
     >
-      <SearchFilters query={q} onChange={(text) => navigate(here({ q: text, id: undefined }))} />
+      <SearchFilters
+        query={q}
+        onChange={(text) => navigate(here({ q: text, id: undefined, for: undefined }))}
+      />
       <Incomplete of={search.pages} also={search.pages.flatMap((page) => page.warnings)} />
       {first && !first.keepsSubjects && (criteria?.subject || criteria?.text || !q) && (
         <Notice
           tone={criteria?.subject ? "attention" : "info"}
           title="Subjects are not kept."
           actions={
-            <a className="button" href={href("policy", { suggest: "keep_subjects: true" })}>
+            <a className="button" href={href("settings", { field: "keep_subjects" })}>
               Keep subjects
             </a>
           }

@@ -1,51 +1,43 @@
 import type { TracedMessage } from "@proto/history_pb";
 import { SearchX } from "lucide-react";
 import { hostOf, outcomeOf, outcomeTone, replyOf, worstFirst } from "@/features/messages/outcomes";
-import { count, here, href, label, plural, to } from "@/lib";
-import {
-  AddressLink,
-  Badge,
-  Button,
-  type Column,
-  Empty,
-  None,
-  Table,
-  Text,
-  TextLink,
-  Time,
-} from "@/ui";
+import { count, here, href, label, plural } from "@/lib";
+import { Badge, Button, type Column, Empty, None, Table, Text, TextLink, Time } from "@/ui";
 import type { Search } from "./useSearch";
 
-const open = ({ queueId }: TracedMessage) => here({ id: queueId });
+const open = ({ queueId }: TracedMessage) => here({ id: queueId, for: undefined });
 
 function recipientCell(message: TracedMessage) {
   const [worst, ...others] = worstFirst(message);
   if (!worst) return <None />;
   return (
     <span className="message-recipients">
-      <AddressLink address={worst.original || worst.address} />
+      <TextLink href={open(message)}>{worst.original || worst.address}</TextLink>
       {others.length > 0 && <span className="soft">+{count(others.length)}</span>}
     </span>
   );
 }
 
 function senderCell({ events: [first], recipients }: TracedMessage) {
-  const address = first?.fromAddress || first?.sender || "";
-  if (!first || address || recipients.length > 0) return <AddressLink from address={address} />;
-  const { user } = first;
-  const client = hostOf(first.client);
-  return <TextLink href={to.search(user ? { user } : { client })}>{user || client}</TextLink>;
+  const address = first?.fromAddress || first?.sender;
+  if (!first || address || recipients.length > 0) return address || "<>";
+  return first.user || hostOf(first.client);
 }
 
-function replyCell(message: TracedMessage) {
+/** The whole subject, whose end often has the number that is looked for, and any problem. */
+function subjectCell(message: TracedMessage) {
   const [first] = message.events;
   const reply = worstFirst(message)[0]?.reply ?? (first && replyOf(first));
+  const problem = outcomeTone(outcomeOf(message)) !== "well" && reply;
   return (
-    reply && (
-      <span className="soft">
-        <Text clip>{reply}</Text>
-      </span>
-    )
+    <>
+      {first?.subject && <Text>{first.subject}</Text>}
+      {problem && (
+        <div className="soft">
+          <Text clip>{problem}</Text>
+        </div>
+      )}
+    </>
   );
 }
 
@@ -56,14 +48,9 @@ function columnsFor(rows: TracedMessage[]): (Column<TracedMessage> | false)[] {
       title: "Status",
       cell: (row) => <Badge tone={outcomeTone(outcomeOf(row))}>{label(outcomeOf(row))}</Badge>,
     },
-    { title: "To", kind: "grow", cell: recipientCell },
-    { title: "From", kind: "grow", optional: true, cell: senderCell },
-    hasSubjects && {
-      title: "Subject",
-      kind: "grow",
-      cell: ({ events }) => events[0]?.subject || <None />,
-    },
-    { title: "Last reply", kind: "grow", optional: hasSubjects, cell: replyCell },
+    { title: "To", cell: recipientCell },
+    { title: "From", optional: true, cell: senderCell },
+    { title: hasSubjects ? "Subject" : "Problem", kind: "wrap", cell: subjectCell },
     {
       title: "Received",
       cell: (row) => (
@@ -117,7 +104,7 @@ function NoResults({ search, filtered }: Pick<ResultsProps, "search" | "filtered
     </Empty>
   ) : (
     <Empty title="No mail yet">
-      <a href={href("senders")}>Add a sender</a>, and send a message through the cluster.
+      <a href={href("senders")}>Add a user</a>, and send a message through the cluster.
     </Empty>
   );
 }

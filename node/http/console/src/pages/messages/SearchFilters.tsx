@@ -1,6 +1,6 @@
 import { CircleHelp } from "lucide-react";
 import { label } from "@/lib";
-import { Button, closeDialog, Dialog, Facts, openDialog, Select } from "@/ui";
+import { Button, Dialog, Facts, openDialog, Select } from "@/ui";
 
 const STATUSES = [
   "accepted",
@@ -67,9 +67,6 @@ function SearchHelp() {
         addresses, domains with @ and IDs are found fastest.
       </p>
       <Facts items={Object.fromEntries(items)} />
-      <div className="form-buttons">
-        <Button onClick={closeDialog}>Close</Button>
-      </div>
     </Dialog>
   );
 }

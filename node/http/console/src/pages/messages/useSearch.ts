@@ -1,8 +1,8 @@
 import { History, type TraceResponse } from "@proto/history_pb";
 import { useInfiniteQuery } from "@tanstack/react-query";
-import { useEffect, useState } from "react";
-import { read } from "@/api";
-import { resultsOf } from "@/features/messages/outcomes";
+import { useState } from "react";
+import { read, useNextPage } from "@/api";
+import { narrowedTo, resultsOf } from "@/features/messages/outcomes";
 import { useZone, zone } from "@/lib";
 
 const PAGE_ROWS = 50;
@@ -29,13 +29,13 @@ export function useSearch(text: string) {
     refetchOnWindowFocus: false,
     gcTime: 0,
   });
-  const { error, dataUpdatedAt, refetch, hasNextPage, fetchNextPage, isFetching } = query;
+  const { error, dataUpdatedAt, refetch, hasNextPage, fetchNextPage } = query;
   const pages = query.data?.pages ?? [];
-  const rows = pages.flatMap(resultsOf);
+  const rows = pages
+    .flatMap(resultsOf)
+    .map((one) => narrowedTo(pages[0]?.criteria?.text ?? "", one));
   const searching = hasNextPage && !error && rows.length < (goal?.rows ?? PAGE_ROWS);
-  useEffect(() => {
-    if (searching && !isFetching) void fetchNextPage({ cancelRefetch: false });
-  });
+  useNextPage(query, searching);
   return {
     data: query.data && rows,
     error,

@@ -21,7 +21,7 @@ export default function QueuePage() {
   const { id, state = "", destination } = params;
   const conditions = conditionsOf(params, { ...QUEUE_FIELDS, state });
   const { value: filter, error } = attempt(() => {
-    checkNames(params, QUEUE_FIELDS, ["id", "state", "by"]);
+    checkNames(params, QUEUE_FIELDS, ["id", "for", "state", "by"]);
     return filterOf(conditions);
   });
   const isNarrowed = Object.keys(conditions).some((name) => name !== "state");

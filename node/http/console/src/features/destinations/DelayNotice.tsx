@@ -1,0 +1,48 @@
+import { Admin, type Delay, Delay_Kind as Kind } from "@proto/admin_pb";
+import { useMayCall } from "@/api";
+import { RemedyButton } from "@/features/actions/RemedyButton";
+import { href } from "@/lib";
+import { Facts, Notice, Time } from "@/ui";
+import { causeOf, endOfPause, isPause } from "./delays";
+
+interface Props {
+  delay: Delay;
+  destination: string;
+}
+
+function settingOf({ delay: { kind, ofStream }, destination }: Props) {
+  if (kind === Kind.TLS_POLICY)
+    return ["Add a TLS exception", href("settings", { field: "tls_exceptions" })];
+  if (kind === Kind.SOURCE_ADDRESSES) return ["Show IP pools", href("pools")];
+  if (kind !== Kind.RATE_LIMIT && kind !== Kind.CONNECTION_LIMIT) return [];
+  return ["Change the limit", href("settings", ofStream ? { tab: "streams" } : { destination })];
+}
+
+/** What holds mail back, with the button that ends it. */
+export function DelayNotice(props: Props) {
+  const { delay } = props;
+  const [title, route] = useMayCall(Admin.method.policyApply) ? settingOf(props) : [];
+  return (
+    <Notice tone="attention" title={`${causeOf(delay)}.`}>
+      <div className="stack tight">
+        <Facts
+          items={{
+            "Applies to": delay.subject,
+            [isPause(delay) ? "Reason" : "Last failure"]: delay.reason,
+            [endOfPause(delay) ? "Ends" : "Next attempt"]: delay.until && <Time at={delay.until} />,
+          }}
+        />
+        {(route || delay.remedy) && (
+          <div className="row">
+            <RemedyButton remedy={delay.remedy} subject={delay.subject} />
+            {route && (
+              <a className="button" href={route}>
+                {title}
+              </a>
+            )}
+          </div>
+        )}
+      </div>
+    </Notice>
+  );
+}

@@ -1,0 +1,22 @@
+/** The causes of refusals, by their names in the policy's reply rules. */
+export const CAUSES: Record<string, string> = {
+  unknown_recipient: "The address does not exist",
+  mailbox_disabled: "The mailbox is disabled",
+  mailbox_full: "The mailbox is full",
+  mailbox_busy: "The mailbox gets too much mail",
+  content: "The content is refused",
+  size: "The message is too large",
+  policy: "The receiver's policy refuses it",
+  reputation: "The sender's reputation is poor",
+  sender: "The sender's address is refused",
+  sender_domain: "The sender's domain is refused",
+  spf: "SPF does not allow this relay",
+  relaying: "The server does not relay to this domain",
+  source_address: "This relay's IP address is blocked",
+  unencrypted: "The receiver requires TLS",
+  session: "The SMTP session is refused",
+  account: "The account at the provider has a problem",
+  rate: "The receiver asks for less mail",
+  greylisting: "The receiver delays new senders (greylisting)",
+  server: "The receiving server has a problem",
+};

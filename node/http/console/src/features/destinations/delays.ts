@@ -1,0 +1,24 @@
+import { type Delay, Delay_Kind as Kind } from "@proto/admin_pb";
+
+export const isPause = (delay?: Delay) =>
+  delay?.kind === Kind.PAUSE || delay?.kind === Kind.MAILING_PAUSE;
+
+const CAUSES: Partial<Record<Kind, string>> = {
+  [Kind.PAUSE]: "Delivery is paused",
+  [Kind.MAILING_PAUSE]: "Its mailing is paused",
+  [Kind.BACKOFF]: "The receiving server is unreachable or is not accepting mail at the moment",
+  [Kind.RATE_LIMIT]: "A rate limit is slowing delivery",
+  [Kind.CONNECTION_LIMIT]: "All allowed connections to the receiver are in use",
+  [Kind.SOURCE_ADDRESSES]: "The sending IP addresses are paused or at their limit",
+  [Kind.TLS_POLICY]: "No receiving server meets its domain's own TLS policy",
+};
+
+/** Without a full stop. It omits the subject and the reason, which may concern other people. */
+export function causeOf({ kind, automatic }: Delay): string {
+  if (automatic) return "Delivery was paused automatically after repeated failures";
+  return CAUSES[kind] ?? "Delivery is delayed";
+}
+
+/** An automatic pause has only the time of its next trial. */
+export const endOfPause = (delay?: Delay) =>
+  isPause(delay) && !delay?.automatic ? delay?.until : undefined;

@@ -1,0 +1,37 @@
+import { Admin, type Delay, type RecipientStatus } from "@proto/admin_pb";
+import { Explain } from "@proto/explain_pb";
+import { useRead } from "@/api";
+
+/** An explanation asks the DNS and the leader of the message's group. */
+const WHY_EVERY_MS = 15_000;
+
+/** A recipient that is still queued. */
+export interface Pending {
+  status: RecipientStatus;
+  delay?: Delay;
+}
+
+export const useWhy = (queueId: string, enabled: boolean) =>
+  useRead(Explain.method.queueWhy, { queueId }, { every: WHY_EVERY_MS, enabled });
+
+/** The present state of a message in the queue. */
+export function useQueued(queueId: string, enabled: boolean) {
+  const show = useRead(Admin.method.queueShow, { queueId }, { enabled });
+  const why = useWhy(queueId, enabled);
+  const shown = enabled && !show.error ? show.data : undefined;
+  const entry = shown?.message;
+  function delayAt(destination: string) {
+    const told = why.error
+      ? undefined
+      : why.data?.destinations.find((one) => one.destination === destination);
+    // A leader of an older release sends neither limits nor delays.
+    if (told?.limits.length) return told.delay;
+    return entry?.destination === destination ? entry.delay : undefined;
+  }
+  const pending: Pending[] = (shown?.recipients ?? [])
+    .filter(({ outcome }) => outcome === "open" || outcome === "in doubt")
+    .map((status) => ({ status, delay: delayAt(status.destination) }));
+  return { entry, pending, shown };
+}
+
+export type Queued = ReturnType<typeof useQueued>;
