@@ -4,6 +4,7 @@
 
 #include "base/status.h"
 #include "base/text.h"
+#include "node/common/error_detail.h"
 
 namespace holdfast::node {
 namespace {
@@ -67,9 +68,10 @@ absl::StatusOr<DialogueWatches::Polled> DialogueWatches::Poll(uint64_t id,
   DropExpired();
   if (!watches_.contains(id)) {
     if (watches_.size() >= kWatchesMax) {
-      return MakeStatus(absl::StatusCode::kResourceExhausted,
-                        "{} `holdfast debug` commands are already running; end one of them",
-                        kWatchesMax);
+      return WithCliText(
+          MakeStatus(absl::StatusCode::kResourceExhausted,
+                     "dialogues are already being followed {} times; end one of them", kWatchesMax),
+          format("{} `holdfast debug` commands are already running; end one of them", kWatchesMax));
     }
     watches_.emplace(id, std::make_shared<Watch>()).first->second->selector = selector;
     any_.store(true, std::memory_order_release);

@@ -34,7 +34,7 @@ absl::StatusOr<T> AtField(std::string_view field, absl::StatusOr<T> result) {
 
 // kInvalidArgument at `field`.
 template <typename... Args>
-absl::Status InvalidField(std::string_view field, fmt::format_string<Args...> text,
+absl::Status InvalidInput(std::string_view field, fmt::format_string<Args...> text,
                           Args&&... args) {
   return AtField(field,
                  MakeStatus(absl::StatusCode::kInvalidArgument, text, std::forward<Args>(args)...));

@@ -23,6 +23,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/status.h"
 #include "node/config/settings.h"
 
 namespace holdfast::node {
@@ -43,6 +44,8 @@ struct ConfigProblem {
   std::string text;
   ProblemKind kind = ProblemKind::kMistake;
   std::string missing_secret = {};  // Its name, if PolicyReadOptions::secrets lacks it.
+  // `text` with its remedy (node/common/error_detail.h); OK if it has none.
+  absl::Status detailed = {};
 
   // "file:line:column: text", with "warning: " before the text of one.
   std::string ToString(std::string_view file) const;

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "base/written_text.h"
+#include "node/common/error_detail.h"
 #include "node/config/config_values.h"
 #include "proto/config.pb.h"
 #include "smtp/protocol/address.h"
@@ -271,13 +272,14 @@ ConfigProblem ConfigScope::PlaceOf(const FieldDescriptor* field, int index) cons
 }
 
 void ConfigScope::Note(ProblemKind kind, std::string_view field, int index, const std::string& text,
-                       std::string_view missing_secret) const {
+                       std::string_view missing_secret, const absl::Status& detailed) const {
   if (problems_->size() >= kProblemsMax) return;
   const FieldDescriptor* const descriptor = Field(field);
   ConfigProblem problem = PlaceOf(descriptor, descriptor->is_repeated() ? std::max(index, 0) : -1);
   problem.text = text + OddityOf(descriptor, index);
   problem.kind = kind;
   problem.missing_secret = missing_secret;
+  problem.detailed = detailed;
   problems_->push_back(std::move(problem));
 }
 
@@ -391,8 +393,10 @@ void ConfigScope::CheckLevels(uint32_t feature_level) const {
         (tree_ != nullptr && tree_->GetLocation(field, field->is_repeated() ? 0 : -1).line >= 0);
     const uint32_t needed = field->options().GetExtension(config::since_level);
     if (named && needed > feature_level) {
-      Problem(field->name(), format("`{}` needs feature level {}: holdfast cluster raise-level",
-                                    field->name(), needed));
+      Problem(field->name(),
+              WithRemedy(MakeStatus(absl::StatusCode::kFailedPrecondition,
+                                    "`{}` needs feature level {}", field->name(), needed),
+                         {"cluster raise-level"}, ": holdfast cluster raise-level"));
     } else if (field->message_type() != nullptr) {
       for (int j = 0; j < count; ++j) {
         Nested(field->name(), field->is_repeated() ? j : -1).CheckLevels(feature_level);

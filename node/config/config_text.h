@@ -57,7 +57,11 @@ class ConfigScope {
     Note(ProblemKind::kMistake, field, index, text);
   }
   void Note(ProblemKind kind, std::string_view field, int index, const std::string& text,
-            std::string_view missing_secret = {}) const;
+            std::string_view missing_secret = {}, const absl::Status& detailed = {}) const;
+  // For a problem with a remedy.
+  void Problem(std::string_view field, const absl::Status& detailed) const {
+    Note(ProblemKind::kMistake, field, -1, std::string(detailed.message()), {}, detailed);
+  }
 
   // Empty when absent. Problems: not UTF-8, control characters.
   std::string Text(std::string_view field, int index = -1) const;

@@ -1,6 +1,7 @@
 #include "node/config/route_reader.h"
 
 #include "base/text.h"
+#include "node/common/error_detail.h"
 #include "node/config/domain_profile_reader.h"
 #include "node/config/primary.h"
 #include "node/config/trust_reader.h"
@@ -39,9 +40,11 @@ void ReadLmtpNextHop(const ConfigScope& scope, const std::string& text,
                                      "\"lmtp:[store.example.net]:24\" (TCP only)",
                                      text));
   } else if (options.feature_level < kLmtpLevel) {
-    scope.Problem("next_hop", format("LMTP needs feature level {}; upgrade all nodes, then run "
-                                     "`holdfast cluster raise-level`",
-                                     kLmtpLevel));
+    scope.Problem(
+        "next_hop",
+        WithRemedy(MakeStatus(absl::StatusCode::kFailedPrecondition,
+                              "LMTP needs feature level {}; upgrade all nodes", kLmtpLevel),
+                   {"cluster raise-level"}, ", then run {}"));
   } else if (scope.Has("port")) {
     scope.Problem("port", "the port of an LMTP host belongs in next_hop: \"lmtp:[host]:24\"");
   } else {
@@ -122,9 +125,12 @@ std::optional<std::string> ReadRoutedAddress(const ConfigScope& scope,
                          "\"bob@example.com\" in ASCII and without spaces or slashes",
                          text));
   } else if (options.feature_level < kLevel) {
-    scope.Problem("destination", format("a route for one address needs feature level {}; upgrade "
-                                        "all nodes, then run `holdfast cluster raise-level`",
-                                        kLevel));
+    scope.Problem(
+        "destination",
+        WithRemedy(
+            MakeStatus(absl::StatusCode::kFailedPrecondition,
+                       "a route for one address needs feature level {}; upgrade all nodes", kLevel),
+            {"cluster raise-level"}, ", then run {}"));
   }
   return key;
 }

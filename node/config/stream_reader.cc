@@ -22,8 +22,7 @@ void ReadStreamUsers(const ConfigScope& scope, std::string_view field,
   for (int i = 0; i < scope.CountOf(field); ++i) {
     std::string user = scope.Text(field, i);
     if (user.empty()) {
-      scope.ProblemAt(field, i,
-                      "the user name is empty; expected a name from `holdfast user list`");
+      scope.ProblemAt(field, i, "the user name is empty; expected the name of an SMTP AUTH user");
     }
     users->insert(std::move(user));
   }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/common/error_detail.h"
 #include "node/config/config_values.h"
 #include "node/config/network_address.h"
 #include "node/config/network_hint.h"
@@ -20,15 +21,18 @@ std::string RequiredSecret(const ConfigScope& scope, std::string_view field,
   std::string name = scope.RequiredText(field);
   if (name.empty()) return "";
   if (!IsPlainName(name)) {
-    scope.Problem(field,
-                  "expected the name of a secret, not its value; store the value with `holdfast "
-                  "secret set NAME`");
+    scope.Problem(
+        field,
+        WithRemedy(absl::InvalidArgumentError("expected the name of a secret, not its value"),
+                   {"secret set", {"NAME"}}, "; store the value with {}"));
     return "";
   }
   if (options.secrets && !options.secrets->contains(name)) {
+    const absl::Status missing =
+        WithRemedy(MakeStatus(absl::StatusCode::kNotFound, "there is no secret `{}`", name),
+                   {"secret set", {name}}, "; create it with {}");
     scope.Note(options.is_earlier ? ProblemKind::kWarning : ProblemKind::kMistake, field, -1,
-               format("there is no secret `{0}`; create it with `holdfast secret set {0}`", name),
-               name);
+               std::string(missing.message()), name, missing);
   }
   return name;
 }

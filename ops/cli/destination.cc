@@ -126,6 +126,9 @@ void AddPause(CLI::App* destination, Session& session) {
       session.out() << TargetText(request->place()) << " is paused until "
                     << TimeText(response.until())
                     << " on all nodes; new mail is still accepted and queued\n";
+      if (!response.warning().empty()) {
+        session.err() << "warning: " << Shown(response.warning()) << '\n';
+      }
     });
   });
 }

@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "node/common/error_detail.h"
 #include "node/replication/control/control_state.h"
 #include "node/security/auth/password.h"
 #include "node/security/auth/users.h"
@@ -41,8 +42,9 @@ Account AccountOf(const RecordRow& row) {
 absl::StatusOr<Account> FindAccount(const RecordSnapshot& records, std::string_view name) {
   const RecordRow* const row = records.Find(kAccountKind, AccountName(name));
   if (row != nullptr) return AccountOf(*row);
-  return MakeStatus(absl::StatusCode::kNotFound, "no account `{}`; see `holdfast admin list`",
-                    smtp::Printable(name, kAccountNameBytesMax));
+  return WithRemedy(MakeStatus(absl::StatusCode::kNotFound, "no account `{}`",
+                               smtp::Printable(name, kAccountNameBytesMax)),
+                    {"admin list"});
 }
 
 absl::StatusOr<Account> UnsealAccount(const RecordStore& records, std::string_view name) {
@@ -51,8 +53,9 @@ absl::StatusOr<Account> UnsealAccount(const RecordStore& records, std::string_vi
   HOLDFAST_ASSIGN_OR_RETURN(const std::string keys,
                             records.Secret(*current->Find(kAccountKind, account.name)));
   if (account.keys.ParseFromString(keys)) return account;
-  return MakeStatus(absl::StatusCode::kDataLoss,
-                    "account `{0}` is damaged; run `holdfast admin reset {0}`", account.name);
+  return WithRemedy(
+      MakeStatus(absl::StatusCode::kDataLoss, "account `{0}` is damaged", account.name),
+      {"admin reset", {account.name}}, "; run {}");
 }
 
 absl::Status SaveAccount(RecordStore& records, const Account& account, const ChangeNote& note,

@@ -13,6 +13,7 @@
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
+#include "node/common/error_detail.h"
 #include "node/replication/records/peer_keys.h"
 #include "node/security/auth/password.h"
 #include "node/security/tls/certificate_store.h"
@@ -33,7 +34,7 @@ absl::Status CheckAccountRole(admin::AccessRole role) {
   if (role == admin::VIEWER || role == admin::HELPDESK || role == admin::OPERATOR) {
     return absl::OkStatus();
   }
-  return absl::InvalidArgumentError("the role must be viewer, helpdesk or operator");
+  return InvalidInput("role", "the role must be viewer, helpdesk or operator");
 }
 
 void DropExpiredTokens(absl::Time now, Account* account) {
@@ -114,17 +115,16 @@ class AccountService final : public AdminMethods<admin::Accounts> {
     Account account;
     account.name = AccountName(request.name());
     if (account.name.empty()) {
-      return MakeStatus(absl::StatusCode::kInvalidArgument,
-                        "invalid name `{}`: expected 1 to 64 characters from a-z 0-9 - _ . + @",
-                        smtp::Printable(request.name(), 128));
+      return InvalidInput("name",
+                          "invalid name `{}`: expected 1 to 64 characters from a-z 0-9 - _ . + @",
+                          smtp::Printable(request.name(), 128));
     }
     HOLDFAST_RETURN_IF_ERROR(CheckAccountRole(request.role()));
     const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     if (records->Find(kAccountKind, account.name) != nullptr) {
-      return MakeStatus(
-          absl::StatusCode::kAlreadyExists,
-          "account `{0}` already exists; `holdfast admin reset {0}` creates a new invitation",
-          account.name);
+      return WithRemedy(AtField("name", MakeStatus(absl::StatusCode::kAlreadyExists,
+                                                   "account `{0}` already exists", account.name)),
+                        {"admin reset", {account.name}}, "; {} creates a new invitation");
     }
     if (records->All(kAccountKind).size() >= kAccountsMax) {
       return MakeStatus(absl::StatusCode::kFailedPrecondition,
@@ -177,12 +177,12 @@ class AccountService final : public AdminMethods<admin::Accounts> {
                         admin::AccountTokenAddResponse* response) {
     const std::string& comment = request.comment();
     if (comment.size() > kTokenCommentBytesMax || !CheckReason(comment, /*required=*/false).ok()) {
-      return MakeStatus(absl::StatusCode::kInvalidArgument,
-                        "a comment must be one line of at most {} bytes", kTokenCommentBytesMax);
+      return InvalidInput("comment", "a comment must be one line of at most {} bytes",
+                          kTokenCommentBytesMax);
     }
     const uint64_t seconds = request.lifetime_seconds();
     if (seconds > kTokenSecondsMax) {
-      return absl::InvalidArgumentError("a token must expire within ten years");
+      return InvalidInput("lifetime_seconds", "a token must expire within ten years");
     }
     HOLDFAST_ASSIGN_OR_RETURN(Account account, UnsealAccount(parts_.record_store, request.name()));
     const absl::Time now = parts_.clock.Now();
@@ -215,9 +215,9 @@ class AccountService final : public AdminMethods<admin::Accounts> {
     });
     if (found == tokens.end()) {
       // The id is not repeated, because it may be a whole token.
-      return MakeStatus(absl::StatusCode::kNotFound,
-                        "account `{}` has no token with this id; see `holdfast admin list`",
-                        account.name);
+      return WithCliHint(MakeStatus(absl::StatusCode::kNotFound,
+                                    "account `{}` has no token with this id", account.name),
+                         "; see `holdfast admin list`");
     }
     tokens.erase(found);
     return Save(call, account, format(" --revoke {}", request.id()));

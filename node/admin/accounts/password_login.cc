@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "node/admin/accounts/totp.h"
+#include "node/common/error_detail.h"
 #include "node/security/auth/password.h"
 
 namespace holdfast::node {
@@ -62,8 +63,9 @@ void LogConsoleRefusal(const AuthThrottle::Try& from, std::string_view user, std
 absl::StatusOr<Account> PasswordLogin::Check(const admin::SessionLoginRequest& request,
                                              AuthThrottle::Try from) {
   if (!parts_.records.CheckKeys().ok()) {
-    return absl::FailedPreconditionError(
-        "this node lacks the secrets key; use another node, or run `holdfast console` on this one");
+    return WithRemedy(
+        absl::FailedPreconditionError("this node lacks the secrets key; use another node"),
+        {"console"}, ", or run {} on this one");
   }
   Account account = UnsealAccount(parts_.records, request.name()).value_or(Account());
   from.user = account.version == 0 ? UnknownNameKey(request.name())
@@ -147,16 +149,17 @@ absl::StatusOr<Account> PasswordLogin::Invited(const std::string& token) const {
     absl::StatusOr<Account> account = UnsealAccount(parts_.records, name);
     if (!account.ok() || invites(account)) return account;
   }
-  return MakeStatus(absl::StatusCode::kPermissionDenied,
-                    "this invitation has expired or was already used; an operator creates a new "
-                    "one with `holdfast admin reset {}`",
-                    name.empty() ? "NAME" : name);
+  return WithCliHint(
+      absl::PermissionDeniedError(
+          "this invitation has expired or was already used; an operator creates a new one"),
+      format(" with `holdfast admin reset {}`", name.empty() ? "NAME" : name));
 }
 
 absl::StatusOr<Account> PasswordLogin::Accept(const admin::InvitationAcceptRequest& request,
                                               bool requires_totp, absl::Time deadline) {
   HOLDFAST_ASSIGN_OR_RETURN(Account account, Invited(request.token()));
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string password, NewPasswordOf(request.password()));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string password,
+                            AtField("password", NewPasswordOf(request.password())));
   const absl::Time now = parts_.clock.Now();
   std::optional<int64_t> step;
   if (!request.totp_secret().empty()) {
@@ -164,14 +167,14 @@ absl::StatusOr<Account> PasswordLogin::Accept(const admin::InvitationAcceptReque
     if (!secret) return absl::InvalidArgumentError("totp_secret must be 32 characters of base32");
     step = MatchTotp(*secret, request.code(), now);
     if (!step) {
-      return absl::InvalidArgumentError(
-          "the code is wrong; enter the app's current code, and check the device's clock");
+      return InvalidInput(
+          "code", "the code is wrong; enter the app's current code, and check the device's clock");
     }
     account.keys.set_totp_secret(*secret);
     account.open.set_has_totp(true);
   }
   if (requires_totp && !account.open.has_totp()) {
-    return absl::InvalidArgumentError("the policy requires an authenticator app (TOTP)");
+    return InvalidInput("code", "the policy requires an authenticator app (TOTP)");
   }
   account.keys.set_salt(RandomBytes(kAccountSaltBytes));
   account.keys.set_iterations(parts_.iterations);

@@ -10,6 +10,7 @@
 #include "node/admin/accounts/totp.h"
 #include "node/admin/core/access_rules.h"
 #include "node/admin/core/admin_methods.h"
+#include "node/common/error_detail.h"
 #include "node/inbound/api/form.h"
 #include "node/security/auth/password.h"
 #include "proto/accounts.grpc.pb.h"
@@ -90,9 +91,9 @@ class SessionService final : public AdminMethods<admin::Sessions> {
     *response->mutable_link() =
         MakeConsoleLink(addresses, "login", token, parts_.clock.Now() + kLoginLinkLifetime);
     if (response->link().url().empty()) {
-      return absl::FailedPreconditionError(
-          "http_address is \"off\" on this node; set it in the node file, or run `holdfast setup "
-          "--console`");
+      return WithCliHint(absl::FailedPreconditionError(
+                             "http_address is \"off\" on this node; set it in the node file"),
+                         ", or run `holdfast setup --console`");
     }
     Log(LogLevel::kInfo, "console_link_created",
         {{"actor", call.Audited()}, {"role", RoleName(response->role())}});
@@ -106,7 +107,7 @@ class SessionService final : public AdminMethods<admin::Sessions> {
     if (session.ok()) {
       *response->mutable_session() = *session;
     } else if (!absl::IsNotFound(session.status())) {
-      response->set_problem(std::string(Message(session.status())));
+      response->set_problem(DetailOf(session.status()).text());
     }
     return absl::OkStatus();
   }

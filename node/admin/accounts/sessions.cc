@@ -10,6 +10,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "node/admin/core/access_rules.h"
+#include "node/common/error_detail.h"
 #include "node/inbound/api/form.h"
 #include "node/security/auth/password.h"
 #include "node/security/auth/users.h"
@@ -76,7 +77,8 @@ absl::StatusOr<ConsoleSession> ConsoleSessions::Identify(const WebRequest& reque
     return ByProxy(request, *sso);
   }
   if (link.empty() && account.empty()) {
-    return absl::NotFoundError("log in, or send a token from `holdfast admin token`");
+    return WithCliHint(absl::NotFoundError("log in"),
+                       ", or send a token from `holdfast admin token`");
   }
   return absl::UnauthenticatedError("your session has ended; log in again");
 }
@@ -98,8 +100,8 @@ absl::StatusOr<ConsoleSession> ConsoleSessions::ByToken(const std::string& token
       return SessionOf(account.name, account.role(), ConsoleSession::TOKEN, expires);
     }
   }
-  return absl::UnauthenticatedError(
-      "the token is wrong, expired or revoked; `holdfast admin token NAME` creates one");
+  return WithCliHint(absl::UnauthenticatedError("the token is wrong, expired or revoked"),
+                     "; `holdfast admin token NAME` creates one");
 }
 
 std::optional<ConsoleSession> ConsoleSessions::ByLinkCookie(const std::string& value) {
@@ -153,10 +155,8 @@ absl::StatusOr<ConsoleSession> ConsoleSessions::ByProxy(const WebRequest& reques
   }
   const absl::StatusOr<Account> account = FindAccount(*parts_.records.Current(), name);
   if (!account.ok() && sso.default_role.empty()) {
-    return refuse(
-        format("you have no account; an operator creates it with `holdfast admin add {} --role "
-               "ROLE --no-password`",
-               name));
+    return WithCliHint(refuse("you have no account; an operator creates it"),
+                       format(" with `holdfast admin add {} --role ROLE --no-password`", name));
   }
   return SessionOf(name, account.ok() ? account->role() : ParseRole(sso.default_role),
                    ConsoleSession::SSO, std::nullopt);
@@ -209,10 +209,11 @@ absl::StatusOr<ConsoleSession> ConsoleSessions::BeginWithLink(const std::string&
   const MutexLock lock(mutex_);
   const auto found = FindLink(links_, token);
   if (found == links_.end()) {
-    return MakeStatus(absl::StatusCode::kPermissionDenied,
-                      "this login link has expired, was already used, or is not from node {}; run "
-                      "`holdfast console` for a new one",
-                      parts_.node.value());
+    return WithRemedy(
+        MakeStatus(absl::StatusCode::kPermissionDenied,
+                   "this login link has expired, was already used, or is not from node {}",
+                   parts_.node.value()),
+        {"console"}, "; run {} for a new one");
   }
   const Link link = *found;  // NOLINT(performance-*): the original is erased.
   links_.erase(found);

@@ -1,6 +1,7 @@
 #include "node/admin/bridge/connect_protocol.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
 #include <absl/strings/numbers.h>
 #include <google/protobuf/message.h>
 #include <google/protobuf/util/json_util.h>
@@ -9,7 +10,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/ascii.h"
 #include "base/utf8.h"
+#include "node/common/error_detail.h"
 #include "node/common/json_string.h"
 #include "node/http/monitor/admin_json.h"
 #include "proto/request_limits.h"
@@ -52,7 +55,12 @@ std::string ErrorJson(const absl::Status& status) {
                                : absl::AsciiStrToLower(absl::StatusCodeToString(status.code()));
   std::string json = format(R"({{"code":"{}","message":)", code);
   AppendJsonString(MendUtf8(Message(status)), &json);
-  return json + "}";
+  if (!HasDetail(status)) return json + "}";
+  const admin::ErrorDetail detail = DetailOf(status);
+  std::string value = absl::Base64Escape(detail.SerializeAsString());
+  std::erase(value, '=');  // Connect sends no padding.
+  return format(R"({},"details":[{{"type":"{}","value":"{}","debug":{}}}]}})", json,
+                detail.GetTypeName(), value, Trimmed(AdminJson(detail)));
 }
 
 std::unique_ptr<protobuf::Message> NewMessage(const protobuf::Descriptor& type) {

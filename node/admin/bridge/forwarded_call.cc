@@ -4,6 +4,7 @@
 #include <grpcpp/grpcpp.h>
 
 #include <utility>
+#include "node/common/error_detail.h"
 
 namespace holdfast::node {
 namespace {
@@ -90,7 +91,13 @@ class BlockingCall {
 
   absl::Status Result() const {
     if (!cancelled_.ok()) return cancelled_;
-    return {static_cast<absl::StatusCode>(status_.error_code()), status_.error_message()};
+    const absl::Status status(static_cast<absl::StatusCode>(status_.error_code()),
+                              status_.error_message());
+    admin::StatusDetails details;
+    admin::ErrorDetail detail;
+    const bool has_detail = details.ParseFromString(status_.error_details()) &&
+                            !details.details().empty() && details.details(0).UnpackTo(&detail);
+    return has_detail ? WithDetail(status, detail) : status;
   }
 
   const ForwardedCall& call_;

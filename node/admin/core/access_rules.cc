@@ -8,6 +8,7 @@
 
 #include "node/admin/core/admin_requests.h"
 #include "node/common/admin_identity.h"
+#include "node/common/error_detail.h"
 #include "proto/health.pb.h"
 #include "raft/transport/peer_identity.h"
 
@@ -71,9 +72,11 @@ const google::protobuf::MethodDescriptor* FindAdminMethod(std::string_view path)
 absl::Status CheckRole(admin::AccessRole held, admin::AccessRole required, std::string_view action,
                        std::string_view holder) {
   if (RoleIncludes(held, required)) return absl::OkStatus();
-  return MakeStatus(absl::StatusCode::kPermissionDenied,
-                    "permission denied: {} requires the role {}, which {} lacks", action,
-                    RoleName(required), holder);
+  return WithCliText(
+      MakeStatus(absl::StatusCode::kPermissionDenied,
+                 "this needs the role {}, which you do not have", RoleName(required)),
+      format("permission denied: {} requires the role {}, which {} lacks", action,
+             RoleName(required), holder));
 }
 
 std::string RevocationName(std::string_view common_name) {

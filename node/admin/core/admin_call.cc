@@ -8,10 +8,12 @@
 
 #include "base/clock.h"
 #include "base/status.h"
+#include "base/utf8.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_socket_listener.h"
 #include "node/admin/core/admin_tcp.h"
 #include "node/admin/core/web_call.h"
+#include "node/common/error_detail.h"
 #include "node/common/guarded_clock.h"
 #include "node/replication/records/record_store.h"
 
@@ -106,7 +108,17 @@ AdminCall CallOf(const grpc::ServerContext& context) {
 
 grpc::Status ToGrpc(const absl::Status& status) {
   if (status.ok()) return grpc::Status::OK;
-  return grpc::Status(GrpcCode(status.code()), std::string(Message(status)));
+  const grpc::StatusCode code = GrpcCode(status.code());
+  const std::string message(Message(status));
+  if (!HasDetail(status)) return {code, message};
+  admin::StatusDetails details;
+  details.set_code(code);
+  details.set_message(MendUtf8(message));
+  details.add_details()->PackFrom(DetailOf(status));
+  // A client drops trailers of more than 8 KiB, and with them the code and the message.
+  constexpr size_t kDetailsBytesMax = 2048;
+  if (details.ByteSizeLong() > kDetailsBytesMax) return {code, message};
+  return {code, message, details.SerializeAsString()};
 }
 
 }  // namespace holdfast::node

@@ -3,12 +3,14 @@
 #include <algorithm>
 
 #include "base/status.h"
+#include "node/common/error_detail.h"
 #include "node/config/config_reader.h"
 #include "node/config/network_address.h"
 #include "node/config/network_hint.h"
 #include "node/config/written_names.h"
 #include "proto/admin.pb.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/reply.h"
 #include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
@@ -40,9 +42,9 @@ absl::Status CheckFilter(admin::QueueFilter* filter) {
     return Invalid("the age is over 10000 days");
   }
   if (!filter->client().empty() && !Network::Parse(filter->client())) {
-    return Invalid("invalid network `{}`: expected 10.1.2.0/24, 2001:db8::/32 or one address{}",
-                   std::string_view(filter->client()).substr(0, 100),
-                   NetworkHint(filter->client()));
+    return InvalidInput(
+        "client", "invalid network `{}`: expected 10.1.2.0/24, 2001:db8::/32 or one address{}",
+        std::string_view(filter->client()).substr(0, 100), NetworkHint(filter->client()));
   }
   for (std::string* const text : {filter->mutable_sender(), filter->mutable_recipient()}) {
     // Mail that came by SMTP may really have an invisible character, and must stay selectable.
@@ -53,7 +55,9 @@ absl::Status CheckFilter(admin::QueueFilter* filter) {
   const bool below = filter->destination()[0] == '.';
   const auto key =
       WrittenDestination(std::string_view(filter->destination()).substr(below ? 1 : 0));
-  if (!key) return Invalid("invalid destination `{}`: expected a domain", filter->destination());
+  if (!key)
+    return InvalidInput("destination", "invalid destination `{}`: expected a domain",
+                        filter->destination());
   filter->set_destination((below ? "." : "") + *key);
   return absl::OkStatus();
 }
@@ -66,8 +70,8 @@ absl::Status CheckTarget(QueueAction action, admin::QueueActionRequest* request)
   }
   const auto key = WrittenDomain(request->to_destination());
   if (!key) {
-    return Invalid("invalid reroute destination `{}`: expected a domain",
-                   std::string_view(request->to_destination()).substr(0, kFilterTextBytesMax));
+    return InvalidInput("to_destination", "invalid reroute destination `{}`: expected a domain",
+                        std::string_view(request->to_destination()).substr(0, kFilterTextBytesMax));
   }
   request->set_to_destination(*key);
   return absl::OkStatus();
@@ -157,16 +161,24 @@ absl::Status CheckPolicyHistory(admin::PolicyHistoryRequest* request) {
 
 absl::Status CheckReason(std::string_view reason, bool required) {
   if (required && reason.empty()) {
-    return Invalid("a reason is required for the audit log; give it with --reason");
+    return WithCliHint(InvalidInput("reason", "a reason is required for the audit log"),
+                       "; give it with --reason");
   }
   if (reason.size() > kReasonBytesMax) {
-    return Invalid("a reason may have at most {} bytes", kReasonBytesMax);
+    return InvalidInput("reason", "a reason may have at most {} bytes", kReasonBytesMax);
   }
   const bool printable = std::all_of(reason.begin(), reason.end(), [](char c) {
     return static_cast<unsigned char>(c) >= ' ' && c != 0x7f;
   });
-  if (!printable || !smtp::IsValidUtf8(reason)) return Invalid("a reason must be printable text");
+  if (!printable || !smtp::IsValidUtf8(reason))
+    return InvalidInput("reason", "a reason must be printable text");
   return absl::OkStatus();
+}
+
+absl::Status UnknownUserError(std::string_view name) {
+  return AtField("user", WithRemedy(MakeStatus(absl::StatusCode::kNotFound, "no user `{}`",
+                                               smtp::Printable(name, 128)),
+                                    {"user list"}));
 }
 
 std::string CleanActor(std::string_view name) {

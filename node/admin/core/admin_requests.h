@@ -36,4 +36,7 @@ absl::Status CheckReason(std::string_view reason, bool required);
 // Printable ASCII, at most 64 characters, never empty: what may stand in the audit trail.
 std::string CleanActor(std::string_view name);
 
+// kNotFound at the field `user`.
+absl::Status UnknownUserError(std::string_view name);
+
 }  // namespace holdfast::node

@@ -8,7 +8,9 @@
 #include "base/text.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
+#include "node/common/error_detail.h"
 #include "node/config/config_reader.h"
+#include "node/config/domain_profiles.h"
 #include "node/inbound/streams/streams.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/groups/propose_and_wait.h"
@@ -29,6 +31,7 @@ void AddProblems(const std::vector<ConfigProblem>& problems,
     one.set_line(static_cast<uint32_t>(problem.line));
     one.set_column(static_cast<uint32_t>(problem.column));
     one.set_text(problem.text);
+    if (HasDetail(problem.detailed)) *one.mutable_detail() = DetailOf(problem.detailed);
   }
 }
 
@@ -37,6 +40,19 @@ void FillVersion(const PolicyVersionRow& row, admin::PolicyVersion* out) {
   SetTimestamp(absl::FromUnixMicros(row.stamped_us), out->mutable_applied());
   out->set_actor(row.actor);
   out->set_comment(row.comment);
+}
+
+void FillPolicySummary(const PolicySettings& policy, admin::PolicySummary* out) {
+  for (const auto& [name, stream] : policy.streams->by_name) out->add_streams(name);
+  for (const auto& [name, profile] : policy.domain_profiles->by_name) {
+    out->add_domain_profiles(name);
+  }
+  out->set_postmaster_address(policy.postmaster_address);
+  out->set_smarthost(policy.routes.at("*").host);
+  const bool trusts_others = std::ranges::any_of(
+      policy.trusted_networks, [](const Network& one) { return !IsLoopback(one.base); });
+  out->set_accepts_remote_mail(trusts_others || !policy.clients.empty() ||
+                               !policy.relay_domains.empty());
 }
 
 // Adds a new policy's problems to `response`, and returns its text in the form to replicate.
@@ -124,7 +140,8 @@ absl::Status PolicyHandlers::Apply(const AdminCall& call, const admin::PolicyApp
       ValidatePolicy(parts_, call, request.policy_text(), request.earlier(), response);
   if (response->problems_size() > 0) return absl::OkStatus();
   const uint64_t current = parts_.control.PolicyVersion();
-  const uint64_t expected = request.expected_version() == 0 ? current : request.expected_version();
+  const bool is_conditional = request.expected_version() != 0 || request.expect_default();
+  const uint64_t expected = is_conditional ? request.expected_version() : current;
   if (current != 0 && expected == current) {
     const std::optional<PolicyVersionRow> row = parts_.control.FindPolicy(current);
     if (row && CanonicalPolicyText(row->text) == CanonicalPolicyText(text)) {
@@ -154,6 +171,9 @@ absl::Status PolicyHandlers::Show(const AdminCall& /*call*/,
   const uint64_t version =
       request.version() == 0 ? parts_.control.PolicyVersion() : request.version();
   response->mutable_version()->set_version(version);
+  if (request.version() == 0 && parts_.policy.known()) {
+    FillPolicySummary(parts_.policy.Current()->settings(), response->mutable_summary());
+  }
   if (version == 0) return absl::OkStatus();
   const std::optional<PolicyVersionRow> row = parts_.control.FindPolicy(version);
   if (!row) return MakeStatus(absl::StatusCode::kNotFound, "no policy version {}", version);

@@ -9,6 +9,7 @@
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/queue_position.h"
 #include "node/admin/core/queue_selection.h"
+#include "node/common/error_detail.h"
 #include "node/replication/groups/group_tables.h"
 #include "proto/admin.pb.h"
 #include "queue/queue_view.h"
@@ -228,22 +229,25 @@ absl::StatusOr<FoundMessage> QueueHandlers::Find(
                       "another node, or try again",
                       id->text(), first.group.value(), first.reason);
   }
-  return MakeStatus(absl::StatusCode::kNotFound, "no message {} in the queue: {}", id->text(),
-                    EndOf(*id));
+  return NotInQueue(*id);
 }
 
-std::string QueueHandlers::EndOf(const queue::QueueId& id) const {
+absl::Status QueueHandlers::NotInQueue(const queue::QueueId& id) const {
+  const auto gone = [&id](std::string_view why) {
+    return MakeStatus(absl::StatusCode::kNotFound, "no message {} in the queue: {}", id.text(),
+                      why);
+  };
   for (uint32_t group = 1; group <= parts_.queues.size(); ++group) {
     const std::unique_ptr<raft::StateReader> state = parts_.groups.Rows(GroupId{group});
     const auto audit = queue::EndInAudit(GroupReader(*state), id);
     if (!audit.ok() || !*audit) continue;
     const queue::rows::AuditRow& row = **audit;
-    if (row.verb() == "suppressed") return format("{}: {}", row.recipients(), row.reason());
-    return format("{} by {}: {}", row.verb() == "remove" ? "removed" : "bounced", row.actor(),
-                  row.reason());
+    if (row.verb() == "suppressed") return gone(format("{}: {}", row.recipients(), row.reason()));
+    return gone(format("{} by {}: {}", row.verb() == "remove" ? "removed" : "bounced", row.actor(),
+                       row.reason()));
   }
-  return format("it was delivered, bounced or removed, or never accepted; see `holdfast trace {}`",
-                id.text());
+  return WithRemedy(gone("it was delivered, bounced or removed, or never accepted"),
+                    {"trace", {id.ToString()}});
 }
 
 absl::StatusOr<FoundMessage> QueueHandlers::FindFresh(const AdminCall& call,

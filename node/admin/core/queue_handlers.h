@@ -79,8 +79,8 @@ class QueueHandlers {
   absl::StatusOr<FoundMessage> Find(const AdminCall& call, const std::string& queue_id,
                                     std::optional<std::vector<LateGroup>>* late) const;
   absl::StatusOr<std::optional<FoundMessage>> FindHere(const queue::QueueId& id) const;
-  // Of a message that is gone: who ended it and why, if that is recorded.
-  std::string EndOf(const queue::QueueId& id) const;
+  // The error says who ended the message and why, if that is recorded.
+  absl::Status NotInQueue(const queue::QueueId& id) const;
 
   // What an action is for.
   absl::Status Choose(const AdminCall& call, QueueAction action,

@@ -49,9 +49,8 @@ std::vector<Problem> UserProblems(const RecordSnapshot& records) {
     if (!user.stopped_by_itself()) continue;
     const Remedy remedy{"user start", {row.name}};
     problems.push_back({Problem::kUserSuspended, row.name,
-                        format("{} is suspended: {}; run `{}` to let it send again", row.name,
-                               user.stopped_reason(), remedy.Command()),
-                        remedy, ""});
+                        format("{} is suspended: {}", row.name, user.stopped_reason()), remedy,
+                        "; to let it send again, run "});
   }
   return problems;
 }

@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <utility>
+#include "node/common/error_detail.h"
 
 namespace holdfast::node {
 namespace {
@@ -57,8 +58,9 @@ absl::Status AskScrubbers(const NodeEnv& env, Scrubber& local, const admin::Scru
     return node != env.self && !MayHaveReplica(node, env.groups);
   });
   if (asked.empty()) {
-    return MakeStatus(absl::StatusCode::kNotFound,
-                      "node {} is not a member; see `holdfast node list`", request.node_id());
+    return WithRemedy(
+        MakeStatus(absl::StatusCode::kNotFound, "node {} is not a member", request.node_id()),
+        {"node list"});
   }
   peer_call::Request call;
   call.mutable_scrub()->set_start(start);

@@ -5,6 +5,7 @@
 #include "base/ascii.h"
 #include "node/admin/core/access_rules.h"
 #include "node/admin/core/admin_methods.h"
+#include "node/common/error_detail.h"
 #include "proto/maintenance.grpc.pb.h"
 
 namespace holdfast::node {
@@ -37,13 +38,14 @@ class RevocationService final : public AdminMethods<admin::Revocations> {
     std::string_view given = Trimmed(request.name());
     if (given.starts_with("tls:")) given.remove_prefix(4);  // Copied from the audit log.
     if (given.empty() || given.ends_with(".bundle") || given.ends_with(".pem")) {
-      return absl::InvalidArgumentError(
-          "expected the certificate's name, such as ops1, not a file");
+      return InvalidInput("name", "expected the certificate's name, such as ops1, not a file");
     }
     RecordEdit edit = records_.EditOf(kRevocationKind, RevocationName(given));
     if (absl::AsciiStrToLower(call.actor) == "tls:" + edit.name) {
-      return absl::FailedPreconditionError(
-          "a certificate cannot revoke itself; use another one, or a node's admin socket");
+      return AtField(
+          "name",
+          absl::FailedPreconditionError(
+              "a certificate cannot revoke itself; use another one, or a node's admin socket"));
     }
     edit.remove = request.undo();
     if (edit.remove && edit.expected_version == 0) {

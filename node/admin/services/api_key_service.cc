@@ -11,6 +11,7 @@
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
+#include "node/common/error_detail.h"
 #include "node/inbound/api/api_keys.h"
 #include "node/security/auth/users.h"
 #include "proto/users.grpc.pb.h"
@@ -25,8 +26,7 @@ constexpr size_t kKeyCommentBytesMax = 256;
 absl::StatusOr<record::User> OwnerOfKeys(const RecordSnapshot& records, const std::string& text) {
   std::optional<record::User> user = FindUser(records, UserName(text));
   if (user) return *std::move(user);
-  return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`",
-                    smtp::Printable(text, 128));
+  return UnknownUserError(text);
 }
 
 absl::StatusOr<std::set<std::string>> ScopesOf(const admin::ApiKeyAddRequest& request) {
@@ -34,9 +34,8 @@ absl::StatusOr<std::set<std::string>> ScopesOf(const admin::ApiKeyAddRequest& re
   for (const std::string& text : request.scopes()) {
     const std::string scope = smtp::ToLowerAscii(Trimmed(text));
     if (!IsScopeName(scope)) {
-      return MakeStatus(absl::StatusCode::kInvalidArgument,
-                        "unknown scope `{}`: expected send, events or suppressions",
-                        smtp::Printable(text, 64));
+      return InvalidInput("scopes", "unknown scope `{}`: expected send, events or suppressions",
+                          smtp::Printable(text, 64));
     }
     scopes.insert(scope);
   }
@@ -58,8 +57,8 @@ class ApiKeyService final : public AdminMethods<admin::ApiKeys> {
                    admin::ApiKeyAddResponse* response) {
     const std::string& comment = request.comment();
     if (comment.size() > kKeyCommentBytesMax || !CheckReason(comment, /*required=*/false).ok()) {
-      return MakeStatus(absl::StatusCode::kInvalidArgument,
-                        "a comment must be one line of at most {} bytes", kKeyCommentBytesMax);
+      return InvalidInput("comment", "a comment must be one line of at most {} bytes",
+                          kKeyCommentBytesMax);
     }
     HOLDFAST_ASSIGN_OR_RETURN(const std::set<std::string> scopes, ScopesOf(request));
     const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
@@ -84,9 +83,10 @@ class ApiKeyService final : public AdminMethods<admin::ApiKeys> {
     response->set_id(made.id);
     response->set_key(made.key);
     if (parts_.lacks_port()) {
-      response->add_warnings(
-          "the key cannot be used yet, because no node file has `api`; run `holdfast setup --api` "
-          "on each node");
+      AddWarning(WithRemedy(absl::FailedPreconditionError(
+                                "the key cannot be used yet, because no node file has `api`"),
+                            {"setup", {}, {{"api"}}}, "; run {} on each node"),
+                 response);
     }
     return absl::OkStatus();
   }
@@ -127,9 +127,9 @@ class ApiKeyService final : public AdminMethods<admin::ApiKeys> {
                                         call.deadline);
     }
     // The id is not repeated, because it may be a whole key.
-    return MakeStatus(absl::StatusCode::kNotFound,
-                      "user `{}` has no key with this id; see `holdfast user key list`",
-                      smtp::Printable(request.user(), 128));
+    return WithCliHint(MakeStatus(absl::StatusCode::kNotFound, "user `{}` has no key with this id",
+                                  smtp::Printable(request.user(), 128)),
+                       "; see `holdfast user key list`");
   }
 
   const ApiKeyServiceParts parts_;

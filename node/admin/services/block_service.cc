@@ -8,6 +8,7 @@
 #include "node/admin/accounts/account.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
+#include "node/common/error_detail.h"
 #include "node/config/network_hint.h"
 #include "node/security/auth/users.h"
 #include "proto/users.grpc.pb.h"
@@ -56,9 +57,8 @@ class BlockService final : public AdminMethods<admin::LoginBlocks> {
     if (!request.network().empty()) {
       network = Network::Parse(request.network());
       if (!network) {
-        return MakeStatus(
-            absl::StatusCode::kInvalidArgument,
-            "invalid network `{}`: expected 192.0.2.1, 192.0.2.0/24 or 2001:db8::/64{}",
+        return InvalidInput(
+            "network", "invalid network `{}`: expected 192.0.2.1, 192.0.2.0/24 or 2001:db8::/64{}",
             std::string_view(request.network()).substr(0, 100), NetworkHint(request.network()));
       }
     }

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/audit_note.h"
+#include "node/common/error_detail.h"
 #include "node/runtime/history/mail_events.h"
 #include "proto/debug.grpc.pb.h"
 #include "smtp/protocol/address.h"
@@ -33,10 +34,12 @@ absl::StatusOr<DialogueWatches::Selector> DebugSelectorOf(const peer_call::Dialo
   selector.client = smtp::IpNetwork::Parse(poll.client());
   selector.destination = smtp::DomainKey(poll.destination()).value_or("");
   if (selector.client || !selector.destination.empty()) return selector;
-  return absl::InvalidArgumentError(
-      poll.client().empty()
-          ? "the destination is not a domain name; expected one like example.com"
-          : "the client is not an IP address or network; expected 192.0.2.7 or 192.0.2.0/24");
+  return AtField(
+      poll.client().empty() ? "destination" : "client",
+      absl::InvalidArgumentError(
+          poll.client().empty()
+              ? "the destination is not a domain name; expected one like example.com"
+              : "the client is not an IP address or network; expected 192.0.2.7 or 192.0.2.0/24"));
 }
 
 DebugPoll AnswerDebugPoll(DialogueWatches& watches, const peer_call::Dialogues& poll) {

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
+#include "node/common/error_detail.h"
 #include "node/security/dkim/dkim_making.h"
 #include "node/security/dkim/dkim_publish.h"
 #include "node/security/dkim/dkim_records.h"
@@ -143,20 +144,21 @@ class DkimService final : public AdminMethods<admin::Dkim> {
           NextSelector(keys, wanted.algorithm(), !wanted.cname_zone().empty(), parts_.clock.Now());
       return selector.empty() ? StillNeeded(domain) : absl::StatusOr<std::string>(selector);
     }
-    HOLDFAST_ASSIGN_OR_RETURN(std::string selector, CleanSelector(given));
+    HOLDFAST_ASSIGN_OR_RETURN(std::string selector, AtField("selector", CleanSelector(given)));
     const auto taken = std::find_if(keys.begin(), keys.end(),
                                     [&](const DomainKey& key) { return key.selector == selector; });
     if (taken == keys.end()) return selector;
     if (taken->key.state() == record::DkimKey::REMOVED) return StillRemembered(domain, selector);
-    return MakeStatus(
-        absl::StatusCode::kAlreadyExists,
-        "{} already has the key {}: run `holdfast dkim rotate {}` to create a new one", domain,
-        selector, domain);
+    return WithRemedy(
+        AtField("selector", MakeStatus(absl::StatusCode::kAlreadyExists,
+                                       "{} already has the key {}", domain, selector)),
+        {"dkim rotate", {domain}}, ": run {} to create a new one");
   }
 
   absl::Status Add(const AdminCall& call, const admin::DkimAddRequest& request,
                    admin::DkimAddResponse* response) const {
-    HOLDFAST_ASSIGN_OR_RETURN(const std::string domain, CleanDomain(request.domain()));
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string domain,
+                              AtField("domain", CleanDomain(request.domain())));
     std::vector<Wish> wishes(1);
     Wish& wish = wishes.front();
     wish.domain = domain;
@@ -164,9 +166,10 @@ class DkimService final : public AdminMethods<admin::Dkim> {
     record::DkimKey& wanted = wish.key.key;
     wanted.set_bits(request.bits() == 0 ? smtp::kDkimBitsDefault : request.bits());
     if (!request.cname_zone().empty()) {
-      HOLDFAST_ASSIGN_OR_RETURN(*wanted.mutable_cname_zone(), CleanDomain(request.cname_zone()));
+      HOLDFAST_ASSIGN_OR_RETURN(*wanted.mutable_cname_zone(),
+                                AtField("cname_zone", CleanDomain(request.cname_zone())));
       if (!request.selector().empty()) {
-        return absl::InvalidArgumentError("with a CNAME zone the selectors are hf1 and hf2");
+        return InvalidInput("selector", "with a CNAME zone the selectors are hf1 and hf2");
       }
     }
     if (request.ed25519()) HOLDFAST_RETURN_IF_ERROR(WishEd25519(request, &wish));
@@ -181,16 +184,16 @@ class DkimService final : public AdminMethods<admin::Dkim> {
 
   // An Ed25519 key accompanies an RSA key, and by default uses the same CNAME zone.
   static absl::Status WishEd25519(const admin::DkimAddRequest& request, Wish* wish) {
-    if (request.bits() != 0) return absl::InvalidArgumentError("Ed25519 keys have a fixed length");
+    if (request.bits() != 0) return InvalidInput("bits", "Ed25519 keys have a fixed length");
     const std::vector<DomainKey> keys = KeysInUse(wish->others);
     const auto rsa = std::find_if(keys.begin(), keys.end(), [](const DomainKey& key) {
       return key.key.algorithm() == record::DkimKey::RSA;
     });
     if (rsa == keys.end()) {
-      return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                        "an Ed25519 key signs only together with an RSA key, because many "
-                        "receivers verify only RSA: run `holdfast dkim add {}` first",
-                        wish->domain);
+      return WithRemedy(AtField("ed25519", absl::FailedPreconditionError(
+                                               "an Ed25519 key signs only together with an RSA "
+                                               "key, because many receivers verify only RSA")),
+                        {"dkim add", {wish->domain}}, ": run {} first");
     }
     wish->key.key.set_algorithm(record::DkimKey::ED25519);
     if (request.cname_zone().empty() && request.selector().empty()) {
@@ -200,17 +203,18 @@ class DkimService final : public AdminMethods<admin::Dkim> {
   }
 
   static absl::Status StillRemembered(const std::string& domain, const std::string& selector) {
-    return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                      "{} was the selector of a removed key of {}, and its record may still be "
-                      "cached: choose another one",
-                      selector, domain);
+    return AtField("selector", MakeStatus(absl::StatusCode::kFailedPrecondition,
+                                          "{} was the selector of a removed key of {}, and its "
+                                          "record may still be cached: choose another one",
+                                          selector, domain));
   }
 
   static absl::Status StillNeeded(const std::string& domain) {
-    return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                      "both selectors of {} are in use: mail in transit still needs the record of "
-                      "its last key (see `holdfast dkim list {}`)",
-                      domain, domain);
+    return WithRemedy(MakeStatus(absl::StatusCode::kFailedPrecondition,
+                                 "both selectors of {} are in use: mail in transit still needs the "
+                                 "record of its last key",
+                                 domain),
+                      {"dkim list", {domain}}, " (see {})");
   }
 
   absl::Status List(const AdminCall&, const admin::DkimListRequest& request,
@@ -218,7 +222,7 @@ class DkimService final : public AdminMethods<admin::Dkim> {
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     std::string only;
     if (!request.domain().empty()) {
-      HOLDFAST_ASSIGN_OR_RETURN(only, CleanDomain(request.domain()));
+      HOLDFAST_ASSIGN_OR_RETURN(only, AtField("domain", CleanDomain(request.domain())));
     }
     const std::span<const RecordRow> all =
         only.empty() ? records->All(kDkimKind) : DkimKeysOf(*records, only);
@@ -234,9 +238,8 @@ class DkimService final : public AdminMethods<admin::Dkim> {
   }
 
   static absl::Status NoKey(const std::string& domain) {
-    return MakeStatus(absl::StatusCode::kNotFound,
-                      "{} has no DKIM key: run `holdfast dkim add {}` to create one", domain,
-                      domain);
+    return WithRemedy(MakeStatus(absl::StatusCode::kNotFound, "{} has no DKIM key", domain),
+                      {"dkim add", {domain}}, ": run {} to create one");
   }
 
   absl::Status Check(const AdminCall& call, const admin::DkimCheckRequest& request,
@@ -267,10 +270,11 @@ class DkimService final : public AdminMethods<admin::Dkim> {
 
   absl::Status Remove(const AdminCall& call, const admin::DkimRemoveRequest& request,
                       admin::DkimRemoveResponse* response) const {
-    HOLDFAST_ASSIGN_OR_RETURN(const std::string domain, CleanDomain(request.domain()));
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string domain,
+                              AtField("domain", CleanDomain(request.domain())));
     std::string selector;
     if (!request.selector().empty()) {
-      HOLDFAST_ASSIGN_OR_RETURN(selector, CleanSelector(request.selector()));
+      HOLDFAST_ASSIGN_OR_RETURN(selector, AtField("selector", CleanSelector(request.selector())));
     }
     std::vector<RecordEdit> edits;
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
@@ -280,10 +284,10 @@ class DkimService final : public AdminMethods<admin::Dkim> {
       if (!selector.empty() && name.selector != selector) continue;
       if (key.state() == record::DkimKey::REMOVED) continue;
       if (key.state() == record::DkimKey::SIGNING && !request.force()) {
-        return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                          "{} signs the mail of {}, which would be sent unsigned: use --force to "
-                          "remove it anyway",
-                          name.selector, domain);
+        return WithOverride(MakeStatus(absl::StatusCode::kFailedPrecondition,
+                                       "{} signs the mail of {}, which would be sent unsigned",
+                                       name.selector, domain),
+                            "force", ": use --force to remove it anyway");
       }
       RecordEdit edit{row.kind, row.name, row.version, /*remove=*/true, "", ""};
       if (const auto removed = RemovedKey(key, parts_.clock.Now(), parts_.watch.times())) {
@@ -345,7 +349,8 @@ class DkimService final : public AdminMethods<admin::Dkim> {
         return !request.after().empty() && one + "/" <= request.after() + "/";
       });
     } else {
-      HOLDFAST_ASSIGN_OR_RETURN(const std::string domain, CleanDomain(request.domain()));
+      HOLDFAST_ASSIGN_OR_RETURN(const std::string domain,
+                                AtField("domain", CleanDomain(request.domain())));
       if (DomainsOf(DkimKeysOf(*records, domain)).empty()) return NoKey(domain);
       domains = {domain};
     }
@@ -382,7 +387,7 @@ class DkimService final : public AdminMethods<admin::Dkim> {
   absl::StatusOr<std::optional<RecordEdit>> Imported(const admin::DkimImported& one) const {
     smtp::DkimName name;
     HOLDFAST_ASSIGN_OR_RETURN(name.domain, CleanDomain(one.domain()));
-    HOLDFAST_ASSIGN_OR_RETURN(name.selector, CleanSelector(one.selector()));
+    HOLDFAST_ASSIGN_OR_RETURN(name.selector, AtField("selector", CleanSelector(one.selector())));
     HOLDFAST_RETURN_IF_ERROR(CheckDkimName(name, ""));
     HOLDFAST_ASSIGN_OR_RETURN(const smtp::DkimKey key, smtp::DkimKey::Parse(one.private_key()));
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();

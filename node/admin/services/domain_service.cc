@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
+#include "node/common/error_detail.h"
 #include "node/security/dkim/dkim_publish.h"
 #include "node/security/dkim/dkim_records.h"
 #include "node/security/domains/domain_signer.h"
@@ -29,6 +30,12 @@ void Fill(const Finding& finding, admin::DomainFinding* out) {
   out->set_verdict(std::string(ToString(finding.verdict)));
   out->set_subject(finding.subject);
   out->set_text(finding.text);
+  if (!finding.remedy.verb.empty()) {
+    const absl::Status problem =
+        WithRemedy(absl::FailedPreconditionError(finding.text), finding.remedy, ": run {}");
+    out->set_text(std::string(Message(problem)));
+    *out->mutable_detail() = DetailOf(problem);
+  }
   for (const DnsRecord& record : finding.publish) *out->add_publish() = DomainRecordOf(record);
 }
 

@@ -10,7 +10,9 @@
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
+#include "node/admin/core/next_hop_names.h"
 #include "node/admin/core/problem_kinds.h"
+#include "node/common/error_detail.h"
 #include "node/config/config_values.h"
 #include "node/config/primary.h"
 #include "node/config/written_names.h"
@@ -52,9 +54,10 @@ absl::StatusOr<std::string> ReadPauseTarget(const std::string& written, bool is_
   const std::optional<std::string> key =
       WrittenDomain(std::string_view(text).substr(below ? 1 : 0));
   if (!key || (below && key->starts_with('['))) {
-    return MakeStatus(absl::StatusCode::kInvalidArgument,
-                      "invalid {1} `{0}`: expected big.example, or .big.example for its subdomains",
-                      std::string_view(text).substr(0, 255), is_hop ? "next hop" : "destination");
+    return InvalidInput(
+        is_hop ? "next_hop" : "destination",
+        "invalid {1} `{0}`: expected big.example, or .big.example for its subdomains",
+        std::string_view(text).substr(0, 255), is_hop ? "next hop" : "destination");
   }
   return (below ? "." : "") + *key;
 }
@@ -79,18 +82,18 @@ absl::StatusOr<PausedMail> ReadMail(const admin::PausedPlace& asked) {
     const std::optional<std::string> key =
         asked.sender() == "<>" ? asked.sender() : WrittenSender(asked.sender());
     if (!key) {
-      return MakeStatus(absl::StatusCode::kInvalidArgument,
-                        "invalid sender `{}`: expected news@example.com, @example.com for a whole "
-                        "domain, or \"<>\" for the null sender",
-                        std::string_view(asked.sender()).substr(0, 255));
+      return InvalidInput("sender",
+                          "invalid sender `{}`: expected news@example.com, @example.com for a "
+                          "whole domain, or \"<>\" for the null sender",
+                          std::string_view(asked.sender()).substr(0, 255));
     }
     mail.sender = *key;
   }
   if (!asked.user().empty()) {
     mail.user = UserName(asked.user());
     if (mail.user.empty()) {
-      return MakeStatus(absl::StatusCode::kInvalidArgument, "invalid user name `{}`",
-                        std::string_view(asked.user()).substr(0, 255));
+      return InvalidInput("user", "invalid user name `{}`",
+                          std::string_view(asked.user()).substr(0, 255));
     }
   }
   return mail;
@@ -109,6 +112,17 @@ bool IsResumedBy(const Pause& pause, const PausedMail& asked) {
           : mail.place == asked.place && mail.kind == asked.kind;
   return is_there &&
          (asked.is_everybodys() || (mail.sender == asked.sender && mail.user == asked.user));
+}
+
+bool NamesNextHop(const PolicySnapshot& policy, std::string_view next_hop) {
+  const auto names = [next_hop](const RouteSettings* route) {
+    return route != nullptr && MatchesNextHop(next_hop, *route, "");
+  };
+  for (const auto& [key, route] : policy.settings().routes) {
+    if (names(&route) || names(route.fallback.get())) return true;
+  }
+  return std::ranges::any_of(policy.hosted_domains()->Sorted(),
+                             [&names](const HostedDomain* one) { return names(one->route.get()); });
 }
 
 // A trial may change the record between its reading and the operator's change.
@@ -191,28 +205,34 @@ class PauseService final : public AdminMethods<admin::Pauses> {
     if (mail.place != policy_.Current()->DestinationOf(
                           mail.place, std::string(DomainOfDestination(mail.place))) &&
         mail.place.find('@') != std::string::npos) {
-      return MakeStatus(
-          absl::StatusCode::kInvalidArgument,
+      return InvalidInput(
+          "destination",
           "invalid destination `{}`: expected a domain, or an address that has a route",
           mail.place);
     }
     const std::optional<absl::Duration> duration = ParseDuration(request.duration());
     if (!duration || *duration < absl::Seconds(1) || *duration > kLongest) {
-      return MakeStatus(absl::StatusCode::kInvalidArgument,
-                        "invalid duration `{}`: expected 1s to 30d, such as 4h or 1h30m",
-                        std::string_view(request.duration()).substr(0, 100));
+      return InvalidInput("duration",
+                          "invalid duration `{}`: expected 1s to 30d, such as 4h or 1h30m",
+                          std::string_view(request.duration()).substr(0, 100));
     }
     const absl::Time now = clock_.Now();
     const std::shared_ptr<const RecordSnapshot> records = records_.Current();
     const std::string name = mail.RecordName();
     if (!mail.user.empty() && records->Find(kUserKind, mail.user) == nullptr) {
-      return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`",
-                        mail.user);
+      return UnknownUserError(mail.user);
     }
     HOLDFAST_ASSIGN_OR_RETURN(const RecordEdit edit,
                               PauseStore::OperatorBegins(ReadPauses(*records).get(), mail, now,
                                                          *duration, request.reason()));
     SetTimestamp(now + *duration, response->mutable_until());
+    if (mail.kind == PausedKind::kNextHop && mail.place != "*" &&
+        !NamesNextHop(*policy_.Current(), mail.place)) {
+      response->set_warning(
+          format("no route or hosted domain names `{}`, so the pause affects only mail that DNS "
+                 "directs there",
+                 mail.place));
+    }
     return records_.Change({edit}, NoteOf(call, format("{} for {}", name, DurationText(*duration))),
                            call.deadline);
   }
@@ -222,7 +242,7 @@ class PauseService final : public AdminMethods<admin::Pauses> {
     if (!request.source_address().empty()) {
       const std::string_view address = WithoutNode(request.source_address());
       const auto source = smtp::IpAddress::Parse(address);
-      if (!source) return absl::InvalidArgumentError("invalid source: expected an IP address");
+      if (!source) return InvalidInput("source_address", "invalid source: expected an IP address");
       mail.source = source->ToString() + request.source_address().substr(address.size());
     }
     const std::shared_ptr<const Pauses> pauses = ReadPauses(*records_.Current());
@@ -245,14 +265,13 @@ class PauseService final : public AdminMethods<admin::Pauses> {
                                HostPortName(domain->route->host, domain->route->port)};
       const Pause* const pause = policy->pauses() ? policy->pauses()->Find(primary) : nullptr;
       if (pause != nullptr && pause->Holds(clock_.Now())) {
-        return MakeStatus(absl::StatusCode::kNotFound,
-                          "{} is not paused, but its primary is; run: {}", mail.Text(),
-                          primary.Resume().Command());
+        return WithRemedy(MakeStatus(absl::StatusCode::kNotFound,
+                                     "{} is not paused, but its primary is", mail.Text()),
+                          primary.Resume(), "; run: " + primary.Resume().Command());
       }
     }
-    return MakeStatus(absl::StatusCode::kNotFound,
-                      "{} is not paused; `holdfast destination list` shows the pauses",
-                      mail.Text());
+    return WithRemedy(MakeStatus(absl::StatusCode::kNotFound, "{} is not paused", mail.Text()),
+                      {"destination list"}, "; {} shows the pauses");
   }
 
   RecordStore& records_;

@@ -6,6 +6,7 @@
 #include "base/awaited.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/explain/route_question.h"
+#include "node/common/error_detail.h"
 #include "node/outbound/delivery/route_probe.h"
 #include "proto/routes.grpc.pb.h"
 #include "smtp/protocol/written_address.h"
@@ -40,7 +41,9 @@ class RouteService final : public AdminMethods<admin::Routes> {
     const Awaited<RouteProbeReport> probed;
     parts_.queues.Probe(task, probed.Callback());
     std::optional<RouteProbeReport> report = probed.Wait(call.deadline - parts_.clock.Now());
-    if (!report) return absl::DeadlineExceededError("the route test timed out; increase --timeout");
+    if (!report)
+      return WithCliHint(absl::DeadlineExceededError("the route test timed out"),
+                         "; increase --timeout");
     if (task.of_fallback) {
       for (RouteProbeStep& step : report->steps) step.what.insert(0, "fallback: ");
     } else {

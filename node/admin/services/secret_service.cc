@@ -13,6 +13,7 @@
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/record_problems.h"
+#include "node/common/error_detail.h"
 #include "node/config/config_values.h"
 #include "node/security/outbound_auth/login_name.h"
 #include "proto/record.pb.h"
@@ -72,15 +73,15 @@ class SecretService final : public AdminMethods<admin::Secrets> {
   absl::Status Set(const AdminCall& call, const admin::SecretSetRequest& request,
                    admin::SecretSetResponse* response) {
     if (!IsPlainName(request.name())) {
-      return absl::InvalidArgumentError(
-          "invalid secret name: expected 1 to 64 of the characters a-z A-Z 0-9 - _ .");
+      return InvalidInput(
+          "name", "invalid secret name: expected 1 to 64 of the characters a-z A-Z 0-9 - _ .");
     }
-    HOLDFAST_RETURN_IF_ERROR(CheckValue(request.value()));
+    HOLDFAST_RETURN_IF_ERROR(AtField("value", CheckValue(request.value())));
     record::Secret open;
     if (request.has_expires()) {
       const absl::Time expires = absl::FromUnixSeconds(request.expires().seconds());
       if (expires <= parts_.clock.Now()) {
-        return absl::InvalidArgumentError("the expiry date is in the past");
+        return InvalidInput("expires", "the expiry date is in the past");
       }
       open.set_expires_us(absl::ToUnixMicros(expires));
     }
@@ -127,9 +128,10 @@ class SecretService final : public AdminMethods<admin::Secrets> {
     }
     const auto uses = UsesOf(parts_.policy.Current()->settings(), request.name());
     if (!uses.empty() && !request.force()) {
-      return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                        "the policy uses this secret ({}): change the policy first, or use --force",
-                        uses.front());
+      return WithOverride(
+          MakeStatus(absl::StatusCode::kFailedPrecondition,
+                     "the policy uses this secret ({}): change the policy first", uses.front()),
+          "force", ", or use --force");
     }
     edit.remove = true;
     return parts_.record_store.Change({std::move(edit)}, NoteOf(call, request.name()),
@@ -168,9 +170,9 @@ class SecretService final : public AdminMethods<admin::Secrets> {
     for (const std::string& item : items) {
       const auto found = std::ranges::find(unreadable, item, &UnreadableRecord::item);
       if (found == unreadable.end()) {
-        return MakeStatus(absl::StatusCode::kNotFound,
-                          "`{}` is not an unreadable item; see `holdfast secret list`",
-                          item.substr(0, 300));
+        return WithRemedy(MakeStatus(absl::StatusCode::kNotFound, "`{}` is not an unreadable item",
+                                     item.substr(0, 300)),
+                          {"secret list"});
       }
       if (!found->is_lost) {
         return MakeStatus(absl::StatusCode::kFailedPrecondition,

@@ -10,6 +10,7 @@
 #include "node/admin/core/access_rules.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
+#include "node/common/error_detail.h"
 #include "node/config/stream_settings.h"
 #include "node/outbound/suppression/suppression_frontend.h"
 #include "node/replication/control/policy.h"
@@ -48,14 +49,14 @@ absl::StatusOr<std::string> ReadSuppressionOwner(const std::string& owner) {
   if (owner.empty() || owner == kEverybody) return owner;
   std::string name = UserName(owner);
   if (!name.empty()) return name;
-  return MakeStatus(absl::StatusCode::kInvalidArgument, "invalid user name `{}`",
-                    owner.substr(0, 100));
+  return InvalidInput("owner", "invalid user name `{}`", owner.substr(0, 100));
 }
 
 absl::StatusOr<Suppression> ReadSuppressionEntry(const admin::SuppressionEntry& entry) {
   Suppression row;
   if (!entry.address().empty() || entry.hash().empty()) {
-    HOLDFAST_ASSIGN_OR_RETURN(row, SuppressionFor(entry.address(), "", "", row.reason));
+    HOLDFAST_ASSIGN_OR_RETURN(
+        row, AtField("address", SuppressionFor(entry.address(), "", "", row.reason)));
   } else if (const std::optional<std::string> hash = ParseHashText(entry.hash())) {
     row.address_hash = *hash;
   } else {
@@ -98,8 +99,9 @@ absl::StatusOr<SuppressionFilter> ReadSuppressionFilter(const admin::Suppression
   if (const std::optional<std::string> hash = ParseHashText(asked.address())) {
     filter.address_hash = *hash;
   } else if (!asked.address().empty()) {
-    HOLDFAST_ASSIGN_OR_RETURN(const Suppression row,
-                              SuppressionFor(asked.address(), "", "", SuppressionReason::kManual));
+    HOLDFAST_ASSIGN_OR_RETURN(
+        const Suppression row,
+        AtField("address", SuppressionFor(asked.address(), "", "", SuppressionReason::kManual)));
     filter.address_hash = row.address_hash;
   }
   if (asked.has_owner()) {
@@ -112,12 +114,12 @@ absl::StatusOr<SuppressionFilter> ReadSuppressionFilter(const admin::Suppression
   if (!asked.domain().empty()) {
     filter.domain = smtp::DomainKey(asked.domain()).value_or("");
     if (filter.domain.empty()) {
-      return absl::InvalidArgumentError("invalid domain: expected a name such as example.com");
+      return InvalidInput("domain", "invalid domain: expected a name such as example.com");
     }
   }
   if (!asked.mailing().empty()) {
     const std::optional<queue::QueueId> id = queue::QueueId::ParseTyped(asked.mailing());
-    if (!id) return absl::InvalidArgumentError("invalid mailing: an id has 16 letters and digits");
+    if (!id) return InvalidInput("mailing", "invalid mailing: an id has 16 letters and digits");
     filter.mailing = id->ToString();
   }
   if (asked.has_since()) {
@@ -127,7 +129,7 @@ absl::StatusOr<SuppressionFilter> ReadSuppressionFilter(const admin::Suppression
     HOLDFAST_ASSIGN_OR_RETURN(filter.until, ReadSuppressionTime(asked.until()));
   }
   if (filter.until <= filter.since) {
-    return absl::InvalidArgumentError("the period is empty: `since` must be before `until`");
+    return InvalidInput("until", "the period is empty: `since` must be before `until`");
   }
   filter.only_bounces = asked.only_bounces();
   return filter;
@@ -189,14 +191,16 @@ class SuppressionService final : public AdminMethods<admin::SuppressionTable> {
     if (row.since != absl::UnixEpoch()) return absl::OkStatus();
     if (!row.stream.empty() && row.stream != kAllBulkStreams &&
         FindStream(policy, row.stream) == nullptr) {
-      return MakeStatus(absl::StatusCode::kNotFound, "the policy has no stream `{}`", row.stream);
+      return AtField("stream", MakeStatus(absl::StatusCode::kNotFound,
+                                          "the policy has no stream `{}`", row.stream));
     }
     if (row.owner.empty() || row.owner == kEverybody ||
         records.Find(kUserKind, row.owner) != nullptr) {
       return absl::OkStatus();
     }
-    return MakeStatus(absl::StatusCode::kNotFound,
-                      "there is no user `{}`; `holdfast user list` shows the users", row.owner);
+    return WithRemedy(AtField("owner", MakeStatus(absl::StatusCode::kNotFound,
+                                                  "there is no user `{}`", row.owner)),
+                      {"user list"}, "; {} shows the users");
   }
 
   absl::Status Add(const AdminCall& call, const admin::SuppressionAddRequest& request,
@@ -217,6 +221,7 @@ class SuppressionService final : public AdminMethods<admin::SuppressionTable> {
       admin::SuppressionAddResponse::Problem& problem = *response->add_problems();
       problem.set_index(static_cast<uint32_t>(i));
       problem.set_text(std::string(Message(row.status())));
+      problem.set_field(DetailOf(row.status()).field());
     }
     if (rows.empty() || (response->invalid() > 0 && !request.skip_invalid())) {
       return absl::OkStatus();

@@ -10,8 +10,10 @@
 #include "base/random.h"
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
+#include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/audit_note.h"
+#include "node/common/error_detail.h"
 #include "node/config/config_values.h"
 #include "node/config/stream_settings.h"
 #include "node/http/webhooks/set_aside_events.h"
@@ -32,26 +34,26 @@ constexpr uint64_t kOldWebhookSecretSecondsMax = 366 * 86'400;
 
 absl::Status CheckWebhookTransport(const admin::WebhookSettings& settings) {
   if (settings.url().size() > kWebhookUrlBytesMax) {
-    return absl::InvalidArgumentError("invalid URL: it is longer than 2048 bytes");
+    return InvalidInput("url", "invalid URL: it is longer than 2048 bytes");
   }
-  HOLDFAST_RETURN_IF_ERROR(
-      Annotate(CheckHttpsUrl({.url = settings.url(), .plain_anywhere = true}), "invalid URL"));
+  HOLDFAST_RETURN_IF_ERROR(AtField(
+      "url",
+      Annotate(CheckHttpsUrl({.url = settings.url(), .plain_anywhere = true}), "invalid URL")));
   if (!settings.allow_http() &&
       !CheckHttpsUrl({.url = settings.url(), .plain_on_loopback = true}).ok()) {
-    return absl::InvalidArgumentError(
-        "invalid URL: only https is allowed beyond loopback; --allow-http sends events and "
-        "credentials unencrypted");
+    return WithOverride(InvalidInput("url", "invalid URL: only https is allowed beyond loopback"),
+                        "allow_http", "; --allow-http sends events and credentials unencrypted");
   }
   const std::string& pem = settings.authority();
   if (!pem.empty() && (pem.size() > kChainBytesMax || !ReadCertificateFacts(pem) ||
                        pem.find("PRIVATE KEY") != std::string::npos)) {
-    return absl::InvalidArgumentError(
-        "invalid certificate authority: expected at most 32 KiB of PEM certificates, without a "
-        "key");
+    return InvalidInput("authority",
+                        "invalid certificate authority: expected at most 32 KiB of PEM "
+                        "certificates, without a key");
   }
   if (settings.connections_max() <= HttpsClient::kRequestsMax) return absl::OkStatus();
-  return MakeStatus(absl::StatusCode::kInvalidArgument, "invalid number of connections: at most {}",
-                    HttpsClient::kRequestsMax);
+  return InvalidInput("connections_max", "invalid number of connections: at most {}",
+                      HttpsClient::kRequestsMax);
 }
 
 absl::Status RotateWebhookSecret(const admin::WebhookUpdateRequest& request, absl::Time now,
@@ -63,11 +65,12 @@ absl::Status RotateWebhookSecret(const admin::WebhookUpdateRequest& request, abs
   if (request.keep_old_seconds() == 0) return absl::OkStatus();
   if (ParseWebhookFormat(webhook.settings().format()) != WebhookFormat::kStandard ||
       !CheckWebhookSecret(WebhookFormat::kStandard, old).ok()) {
-    return absl::InvalidArgumentError(
-        "only the standard format can carry two signatures; rotate without --keep-old");
+    return WithCliHint(
+        InvalidInput("keep_old_seconds", "only the standard format can carry two signatures"),
+        "; rotate without --keep-old");
   }
   if (request.keep_old_seconds() > kOldWebhookSecretSecondsMax) {
-    return absl::InvalidArgumentError("the old secret can be kept for a year at most");
+    return InvalidInput("keep_old_seconds", "the old secret can be kept for a year at most");
   }
   secrets.previous = old;
   SetTimestamp(now + absl::Seconds(request.keep_old_seconds()),
@@ -76,8 +79,9 @@ absl::Status RotateWebhookSecret(const admin::WebhookUpdateRequest& request, abs
 }
 
 absl::Status NoSuchWebhook(const std::string& name) {
-  return MakeStatus(absl::StatusCode::kNotFound, "no webhook `{}`; see `holdfast webhook list`",
-                    smtp::Printable(name, 100));
+  return WithRemedy(
+      MakeStatus(absl::StatusCode::kNotFound, "no webhook `{}`", smtp::Printable(name, 100)),
+      {"webhook list"});
 }
 
 class WebhookService final : public AdminMethods<admin::Webhooks> {
@@ -97,20 +101,21 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     HOLDFAST_RETURN_IF_ERROR(CheckWebhookTransport(settings));
     if (settings.format().empty()) settings.set_format("standard");
     if (!ParseWebhookFormat(settings.format())) {
-      return absl::InvalidArgumentError("invalid format: expected standard, mailgun or listmonk");
+      return InvalidInput("format", "invalid format: expected standard, mailgun or listmonk");
     }
-    for (const std::string& type : settings.types()) HOLDFAST_RETURN_IF_ERROR(CheckEventType(type));
+    for (const std::string& type : settings.types())
+      HOLDFAST_RETURN_IF_ERROR(AtField("types", CheckEventType(type)));
     if (!settings.user().empty()) {
       if (!FindUser(*parts_.record_store.Current(), UserName(settings.user()))) {
-        return MakeStatus(absl::StatusCode::kNotFound, "no user `{}`; see `holdfast user list`",
-                          smtp::Printable(settings.user(), 100));
+        return UnknownUserError(settings.user());
       }
       settings.set_user(UserName(settings.user()));
     }
     if (!settings.stream().empty() &&
         FindStream(parts_.policy.Current()->settings(), settings.stream()) == nullptr) {
-      return MakeStatus(absl::StatusCode::kNotFound, "the policy has no stream `{}`",
-                        smtp::Printable(settings.stream(), 100));
+      return AtField("stream",
+                     MakeStatus(absl::StatusCode::kNotFound, "the policy has no stream `{}`",
+                                smtp::Printable(settings.stream(), 100)));
     }
     return absl::OkStatus();
   }
@@ -126,12 +131,16 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     const WebhookFormat kind = *ParseWebhookFormat(settings.format());
     webhook.set_basic_auth(!secrets.basic_auth.empty());
     if (webhook.basic_auth() && kind == WebhookFormat::kListmonk) {
-      return absl::InvalidArgumentError(
+      return WithCliText(
+          InvalidInput(
+              "basic_auth",
+              "the listmonk format authenticates with its secret; remove the other credentials"),
           "the listmonk format authenticates with USER:TOKEN from standard input; remove the other "
           "credentials");
     }
-    if (webhook.basic_auth()) HOLDFAST_RETURN_IF_ERROR(CheckBasicAuth(secrets.basic_auth));
-    HOLDFAST_RETURN_IF_ERROR(CheckWebhookSecret(kind, secrets.signing));
+    if (webhook.basic_auth())
+      HOLDFAST_RETURN_IF_ERROR(AtField("basic_auth", CheckBasicAuth(secrets.basic_auth)));
+    HOLDFAST_RETURN_IF_ERROR(AtField("secret", CheckWebhookSecret(kind, secrets.signing)));
     if (secrets.Encode() != secrets.signing || settings.allow_http() ||
         absl::StartsWithIgnoreCase(settings.url(), "http://localhost") ||
         !settings.authority().empty() || settings.connections_max() != 0) {
@@ -150,15 +159,15 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
   absl::Status Add(const AdminCall& call, const admin::WebhookAddRequest& request,
                    admin::WebhookAddResponse* response) {
     if (!IsPlainName(request.name())) {
-      return absl::InvalidArgumentError(
-          "invalid webhook name: expected 1 to 64 of the characters a-z A-Z 0-9 - _ .");
+      return InvalidInput(
+          "name", "invalid webhook name: expected 1 to 64 of the characters a-z A-Z 0-9 - _ .");
     }
     admin::WebhookRecord webhook;
     *webhook.mutable_settings() = request.settings();
     if (parts_.record_store.EditOf(kWebhookKind, request.name()).expected_version != 0) {
-      return MakeStatus(absl::StatusCode::kAlreadyExists,
-                        "webhook `{}` already exists; see `holdfast webhook change`",
-                        request.name());
+      return WithRemedy(AtField("name", MakeStatus(absl::StatusCode::kAlreadyExists,
+                                                   "webhook `{}` already exists", request.name())),
+                        {"webhook change", {request.name()}});
     }
     if (parts_.record_store.Current()->All(kWebhookKind).size() >= kWebhooksMax) {
       return MakeStatus(absl::StatusCode::kFailedPrecondition,
@@ -259,7 +268,7 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     } else if (action == "replay") {
       const absl::Time since = absl::FromUnixSeconds(request.since().seconds());
       if (!request.has_since() || since < absl::UnixEpoch() || since > parts_.clock.Now()) {
-        return absl::InvalidArgumentError("invalid start of the replay: expected a past time");
+        return InvalidInput("since", "invalid start of the replay: expected a past time");
       }
       BeginEpoch(since, webhook);
     } else {
@@ -299,7 +308,7 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
       const admin::SetAsideEvents aside = SetAsideEventsOf(*records, row->name);
       if (!id.empty() &&
           std::ranges::count(aside.events(), id, &admin::SetAsideEvents::Event::id) == 0) {
-        return absl::NotFoundError("that event is not set aside; see `holdfast webhook list`");
+        return WithRemedy(absl::NotFoundError("that event is not set aside"), {"webhook list"});
       }
     } else if (parts_.history == nullptr) {
       return absl::FailedPreconditionError("history is disabled on this node; use another node");

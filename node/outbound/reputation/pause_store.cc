@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/mutex.h"
+#include "node/common/error_detail.h"
 #include "node/replication/control/control_state.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/env/node_health.h"
@@ -152,9 +153,10 @@ absl::StatusOr<RecordEdit> PauseStore::OperatorBegins(const Pauses* pauses, cons
   const bool is_exempt =
       (mail.place == "*" && mail.is_everybodys()) || (former != nullptr && former->Holds(now));
   if (!is_exempt && IsAtPauseLimit(pauses, /*automatic=*/false, now)) {
-    return MakeStatus(absl::StatusCode::kResourceExhausted,
-                      "the limit of {} pauses is reached; resume one, or pause all mail with --all",
-                      kPausesMax);
+    return WithCliHint(
+        MakeStatus(absl::StatusCode::kResourceExhausted,
+                   "the limit of {} pauses is reached; resume one, or pause all mail", kPausesMax),
+        " with --all");
   }
   return PauseEdit(mail, former, NewPause(former, now, duration, reason));
 }

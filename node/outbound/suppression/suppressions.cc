@@ -12,6 +12,7 @@
 #include "base/awaited.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "node/common/error_detail.h"
 #include "node/outbound/suppression/token_keys.h"
 #include "node/replication/tables/table_store.h"
 #include "smtp/protocol/address.h"
@@ -92,8 +93,8 @@ absl::Status CheckSuppression(const Suppression& row) {
     return absl::InvalidArgumentError("the row has no address");
   }
   if (row.note.size() > kSuppressionNoteBytesMax) {
-    return MakeStatus(absl::StatusCode::kInvalidArgument, "the note has {} bytes; the limit is {}",
-                      row.note.size(), kSuppressionNoteBytesMax);
+    return InvalidInput("note", "the note has {} bytes; the limit is {}", row.note.size(),
+                        kSuppressionNoteBytesMax);
   }
   for (const std::string* name : {&row.owner, &row.stream}) {
     if (name->size() <= kScopeNameBytesMax && !HasControls(*name)) continue;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/common/error_detail.h"
 #include "node/replication/control/records.h"
 #include "node/replication/records/record_store.h"
 #include "node/security/auth/password.h"
@@ -38,9 +39,10 @@ absl::StatusOr<TokenKeys::Keys> TokenKeys::Current() {
 absl::StatusOr<std::string> TokenKeys::Encode(const Token& token, TokenPurpose purpose) {
   HOLDFAST_ASSIGN_OR_RETURN(const Keys keys, Current());
   if (keys->empty()) {
-    return absl::UnavailableError(
-        "the cluster has not yet created the key for return paths and unsubscribe links; it needs "
-        "a secrets key for that (`holdfast secret key create`)");
+    return WithRemedy(
+        absl::UnavailableError("the cluster has not yet created the key for return paths and "
+                               "unsubscribe links; it needs a secrets key for that"),
+        {"secret key create"}, " ({})");
   }
   const TokenKey* chosen = &keys->front();
   for (const TokenKey& key : *keys) {

@@ -1,6 +1,7 @@
 #include "node/replication/control/feature_level.h"
 
 #include "base/text.h"
+#include "node/common/error_detail.h"
 
 namespace holdfast::node {
 
@@ -20,9 +21,11 @@ absl::Status FeatureLevel::CheckOrEnd(uint32_t level, std::string_view what) con
 
 absl::Status FeatureLevel::Needs(uint32_t level) const {
   if (agreed() >= level) return absl::OkStatus();
-  return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                    "needs feature level {}: holdfast cluster raise-level{}", level,
-                    level > build_.released_max ? " --unreleased" : "");
+  Remedy raise{"cluster raise-level"};
+  if (level > build_.released_max) raise.options.push_back({"unreleased"});
+  return WithRemedy(
+      MakeStatus(absl::StatusCode::kFailedPrecondition, "needs feature level {}", level), raise,
+      ": " + raise.Command());
 }
 
 absl::Status FeatureLevel::CheckPeer(NodeId peer, LevelRange speaks) const {

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "base/text.h"
+#include "node/common/error_detail.h"
 #include "node/config/primary.h"
 #include "node/replication/control/domain_patterns.h"
 
@@ -137,9 +138,13 @@ std::vector<ConfigProblem> HostedConflicts(const PolicySettings& policy,
     const std::optional<std::string> why =
         PolicyConflict(policy, domain->name, domain->profile_name);
     if (!why) continue;
-    problems.push_back({.text = format("{0} is a hosted domain, but {1}; correct the policy, or "
-                                       "first change or remove {0} with `holdfast hosted`",
-                                       domain->name, *why)});
+    const absl::Status conflict = WithRemedy(
+        MakeStatus(
+            absl::StatusCode::kFailedPrecondition,
+            "{0} is a hosted domain, but {1}; correct the policy, or first change or remove {0}",
+            domain->name, *why),
+        {"hosted show", {domain->name}}, " with `holdfast hosted`");
+    problems.push_back({.text = std::string(Message(conflict)), .detailed = conflict});
     if (problems.size() == kProblemsMax) break;
   }
   return problems;

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <optional>
+#include "node/common/error_detail.h"
 
 namespace holdfast::node {
 namespace {
@@ -31,6 +32,7 @@ std::optional<HeardBeat> RecentHeartbeat(const Peers& peers, NodeId peer, const 
 absl::Status CheckPeersHaveKey(const std::vector<NodeId>& peers, const BeatTable& beats,
                                const std::string& key_id) {
   std::vector<std::string> problems;
+  bool any_differs = false;
   for (const NodeId peer : peers) {
     const std::optional<HeardBeat> heard = beats.Of(peer);
     if (!heard) {
@@ -39,14 +41,18 @@ absl::Status CheckPeersHaveKey(const std::vector<NodeId>& peers, const BeatTable
       problems.push_back(format("node {} has {}", peer.value(),
                                 heard->beat.secrets_key_ids().empty()
                                     ? "none (copy secrets.key to it)"
-                                    : "a different one (run `holdfast secret key add FILE` there, "
-                                      "with a copy of this node's key file)"));
+                                    : "a different one"));
+      any_differs |= !heard->beat.secrets_key_ids().empty();
     }
   }
   if (problems.empty()) return absl::OkStatus();
-  return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                    "every node needs the secrets key before a secret is stored, but {}",
-                    fmt::join(problems, ", and "));
+  const absl::Status refusal =
+      MakeStatus(absl::StatusCode::kFailedPrecondition,
+                 "every node needs the secrets key before a secret is stored, but {}",
+                 fmt::join(problems, ", and "));
+  if (!any_differs) return refusal;
+  return WithRemedy(refusal, {"secret key add", {"FILE"}},
+                    " (run {} there, with a copy of this node's key file)");
 }
 
 absl::Status AwaitPeersHaveKey(const Peers& peers, const std::string& key_id, SilentPeers silent,

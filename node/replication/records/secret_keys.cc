@@ -13,6 +13,7 @@
 #include "base/characters.h"
 #include "base/check.h"
 #include "base/text.h"
+#include "node/common/error_detail.h"
 
 namespace holdfast::node {
 namespace {
@@ -105,11 +106,11 @@ absl::StatusOr<std::string> SecretKeys::Seal(std::string_view plain, std::string
     MutexLock lock(mutex_);
     Look();
     if (keys_.empty()) {
-      return MakeStatus(
-          absl::StatusCode::kFailedPrecondition,
-          "{}: copy the file from another node, or create the cluster's first key with "
-          "`holdfast secret key create --file {}`",
-          problem_, file_.path());
+      return WithRemedy(
+          MakeStatus(absl::StatusCode::kFailedPrecondition,
+                     "{}: copy the file from another node, or create the cluster's first key",
+                     problem_),
+          {"secret key create", {}, {{"file", file_.path()}}}, " with {}");
     }
     key = keys_.front();
     if (!like.empty()) {
@@ -151,10 +152,11 @@ absl::StatusOr<SecretKeys::Key> SecretKeys::Find(std::string_view sealed) {
     return std::equal(key.id.begin(), key.id.end(), id);
   });
   if (found == keys_.end()) {
-    return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                      "{} does not contain the key that encrypted the cluster's secrets: add it "
-                      "from another node's file or a copy, with `holdfast secret key add FILE`",
-                      file_.path());
+    return WithRemedy(MakeStatus(absl::StatusCode::kFailedPrecondition,
+                                 "{} does not contain the key that encrypted the cluster's "
+                                 "secrets: add it from another node's file or a copy",
+                                 file_.path()),
+                      {"secret key add", {"FILE"}}, ", with {}");
   }
   return *found;
 }

@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <utility>
+#include "node/common/error_detail.h"
 
 namespace holdfast::node {
 
@@ -9,8 +10,8 @@ absl::StatusOr<LoginSecret> StoredSecret(const RecordStore& records, const std::
   const std::shared_ptr<const RecordSnapshot> snapshot = records.Current();
   const RecordRow* const row = snapshot->Find("secret", name);
   if (row == nullptr) {
-    return MakeStatus(absl::StatusCode::kNotFound,
-                      "there is no secret `{0}`; create it with `holdfast secret set {0}`", name);
+    return WithRemedy(MakeStatus(absl::StatusCode::kNotFound, "there is no secret `{0}`", name),
+                      {"secret set", {std::string(name)}}, "; create it with {}");
   }
   HOLDFAST_ASSIGN_OR_RETURN(std::string value, records.Secret(*row));
   return LoginSecret{std::move(value), row->version};

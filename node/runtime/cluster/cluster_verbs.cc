@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "node/common/cluster_health.h"
+#include "node/common/error_detail.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/runtime/cluster/state_checksum.h"
 #include "queue/queue_view.h"
@@ -34,6 +35,7 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
   facts.address_of = [this](NodeId node) { return parts_.room.AddressOf(node); };
   facts.own = parts_.cluster.MakeBeat();
   facts.own.set_admin_port(parts_.admin_port);
+  *facts.own.mutable_ports() = parts_.ports;
   if (const std::optional<Problem> late = parts_.health.Find(Problem::kReplicationStalled)) {
     admin::NodeProblem problem;  // It lowers the fault tolerance.
     problem.set_kind("replication_stalled");
@@ -148,10 +150,11 @@ absl::Status ClusterVerbs::Transfer(const admin::ClusterTransferRequest& request
     if (parts_.clock.Now() >= until || stopping_.load()) break;
     std::this_thread::sleep_for(kLookInterval);
   }
-  return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                    "node {} did not take over group {}: it may be down, draining or far behind; "
-                    "see `holdfast cluster status`",
-                    target.value(), group.value());
+  return WithCliHint(
+      MakeStatus(absl::StatusCode::kFailedPrecondition,
+                 "node {} did not take over group {}: it may be down, draining or far behind",
+                 target.value(), group.value()),
+      "; see `holdfast cluster status`");
 }
 
 absl::StatusOr<std::string> ClusterVerbs::Judge(NodeCommand command, NodeId node, bool force,

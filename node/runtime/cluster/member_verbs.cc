@@ -6,6 +6,7 @@
 
 #include "base/awaited.h"
 #include "base/log.h"
+#include "node/common/error_detail.h"
 #include "node/replication/peers/peer_calls.h"
 #include "node/runtime/cluster/cluster_verbs.h"
 #include "proto/command.pb.h"
@@ -39,8 +40,8 @@ absl::Status ClusterVerbs::Decide(command::Command command, absl::Time deadline)
   const Awaited<raft::ProposeResult> proposed;
   parts_.groups.Propose(kControlGroup, std::move(command), {}, proposed.Callback());
   if (const auto result = proposed.Wait(deadline - parts_.clock.Now())) return result->status;
-  return absl::DeadlineExceededError(
-      "the control group did not answer in time; see `holdfast cluster status`");
+  return WithRemedy(absl::DeadlineExceededError("the control group did not answer in time"),
+                    {"cluster status"});
 }
 
 void ClusterVerbs::Serve(PeerGate& gate) {
@@ -86,8 +87,9 @@ void ClusterVerbs::Admit(NodeId node, const std::string& token,
 absl::Status ClusterVerbs::Join(const admin::ClusterJoinRequest& request, const std::string& actor,
                                 absl::Time deadline, admin::ClusterMembersResponse* response) {
   if (parts_.room.alone()) {
-    return absl::FailedPreconditionError(
-        "this is a single node: turn it into a cluster with `holdfast cluster grow`");
+    return WithRemedy(
+        absl::FailedPreconditionError("this is a single node: turn it into a cluster"),
+        {"cluster grow"}, " with {}");
   }
   const NodeId node{request.node_id()};
   const NodeId replaces{request.replaces_node_id()};

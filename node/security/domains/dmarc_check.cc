@@ -170,8 +170,8 @@ Finding DmarcOf(const DomainFacts& facts, const Finding& spf, const Finding& dki
   Finding finding{Verdict::kWarn, "DMARC", text, {}};
   if (is_overlooked) finding.publish = {InheritedDmarc(facts.domain, record)};
   if (Signs(dkim) && IsUnaligned(facts.domain, facts.signer, record.strict_dkim, dns)) {
-    finding.text += format("; {} requires a key for this exact domain: `holdfast dkim add {}`",
-                           record.strict_dkim ? "adkim=s" : "alignment", facts.domain);
+    finding.text += format("; {} requires a key for this exact domain",
+                           record.strict_dkim ? "adkim=s" : "alignment");
     finding.remedy = {"dkim add", {facts.domain}};
   } else if (dkim.verdict == Verdict::kFail && spf.verdict == Verdict::kFail) {
     const bool harmless = policy == "none";

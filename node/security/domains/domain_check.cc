@@ -224,13 +224,12 @@ Finding Dkim(const DomainFacts& facts, absl::Time now, smtp::DnsNotes& dns) {
               format("no key in this cluster: {} must sign", facts.smarthost),
               {}};
     }
-    return {
-        Verdict::kFail,
-        "DKIM",
-        format("its mail is not signed: create a key with `holdfast dkim add {}`", facts.domain),
-        {},
-        "",
-        {"dkim add", {facts.domain}}};
+    return {Verdict::kFail,
+            "DKIM",
+            "its mail is not signed, because it has no key",
+            {},
+            "",
+            {"dkim add", {facts.domain}}};
   }
   const std::string of = facts.signer == facts.domain ? "" : " of " + facts.signer;
   Finding finding{Verdict::kOk, "DKIM", "", {}};
@@ -244,8 +243,7 @@ Finding Dkim(const DomainFacts& facts, absl::Time now, smtp::DnsNotes& dns) {
   finding.text = format("{}{}, {} bits", key->selector, of, key->key.bits());
   if (key->key.bits() < kDkimBitsAdvised) {
     finding.verdict = Verdict::kWarn;
-    finding.text += format("; {} are recommended: run `holdfast dkim rotate {}`", kDkimBitsAdvised,
-                           facts.signer);
+    finding.text += format("; {} are recommended", kDkimBitsAdvised);
     finding.remedy = {"dkim rotate", {facts.signer}};
   }
   const smtp::TextAnswer* const texts =

@@ -223,8 +223,7 @@ TEST_F(DomainCheckTest, AFailedLookupGivesUnknown) {
 }
 
 TEST_F(DomainCheckTest, DkimFollowsTheKeys) {
-  EXPECT_EQ(Say("DKIM"),
-            "fail: its mail is not signed: create a key with `holdfast dkim add shop.example`");
+  EXPECT_EQ(Say("DKIM"), "fail: its mail is not signed, because it has no key");
   AddKey(DkimKey::WAITING, false);
   EXPECT_EQ(Say("DKIM"), "fail: hf2612: no record");
   EXPECT_EQ(Findings()[1].publish.front().name, "hf2612._domainkey.shop.example");
@@ -233,9 +232,7 @@ TEST_F(DomainCheckTest, DkimFollowsTheKeys) {
   AddKey(DkimKey::SIGNING, false);
   EXPECT_EQ(Say("DKIM"), "fail: hf2612: no record: receivers may reject its mail");
   AddKey(DkimKey::SIGNING, true, 1024);
-  EXPECT_EQ(
-      Say("DKIM"),
-      "warn: hf2612, 1024 bits; 2048 are recommended: run `holdfast dkim rotate shop.example`");
+  EXPECT_EQ(Say("DKIM"), "warn: hf2612, 1024 bits; 2048 are recommended");
 }
 
 TEST_F(DomainCheckTest, DmarcOfTheDomainOrItsParent) {
@@ -252,7 +249,7 @@ TEST_F(DomainCheckTest, DmarcOfTheDomainOrItsParent) {
   zone_.Add("_dmarc.shop.example", "TXT", "v=DMARC1; p=none; sp=reject; adkim=s");
   EXPECT_EQ(Say("DMARC"),
             "warn: p=reject of shop.example: receivers reject spoofed mail; adkim=s requires a key "
-            "for this exact domain: `holdfast dkim add news.shop.example`");
+            "for this exact domain");
 }
 
 TEST_F(DomainCheckTest, DmarcIsInheritedThroughTheTreeAndTheAdviceKeepsIt) {

@@ -136,7 +136,9 @@ def next_hop() -> None:
         routes = {"*": f"[127.0.0.1]:{sink.port}", FREE: f"[localhost]:{other.port}"}
         with harness.Node(options_for(sink, routes=routes)) as node:
             node.start()
-            node.cli("destination", "pause", "--next-hop", "[127.0.0.1]", "--for", "1h", "--reason", "it moves")
+            for next_hop, warns in (("[127.0.0.1]", False), ("misspelt.test", True)):
+                said = node.cli("destination", "pause", "--next-hop", next_hop, "--for", "1h", "--reason", "it moves")
+                expect(("warning: no route" in said.stderr) == warns, f"{said}")
             for domain in ("a.test", "b.test", FREE):
                 plain_mail.send(node, f"user@{domain}", domain)
             arrived(other, [FREE])

@@ -81,6 +81,22 @@ def a_call_answers_like_the_cli_and_is_audited(node, anna):
     expect_equal(anna.call("Admin/QueueShow", queue_id="0" * 16)[1]["code"], "not_found", "a handler's error")
 
 
+def errors_have_typed_details(node, anna):
+    def refusal(method, **request):
+        error = anna.call(method, **request)[1]
+        return error["message"], error["details"][0]["debug"]
+    message, detail = refusal("ApiKeys/ApiKeyAdd", user="nobody")
+    expect_equal(message, "no user `nobody`; see `holdfast user list`", "the wording for the CLI")
+    expect_equal((detail["text"], detail["field"], detail["remedy"]["verb"]), ("no user `nobody`", "user", "user list"),
+                 "the detail")
+    message, detail = refusal("Webhooks/WebhookAdd", name="a", settings={"url": "http://hooks.test/"})
+    expect("--allow-http" in message and "--" not in detail["text"], f"{message}, {detail}")
+    expect_equal((detail["field"], detail["override_field"]), ("url", "allow_http"), "the fields")
+    # With its details, this error would exceed the size of gRPC's trailers.
+    said = node.cli("queue", "list", "--destination", "é" * 550, check=False).stderr
+    expect("invalid destination" in said, said)
+
+
 def unknown_fields_change_nothing(node, anna):
     before = node.queue()["messages"]
     expect_refusal(anna.call("Admin/QueueRemove", filter={"all": True, "sendr": "a@b.test"}, reason="x"), 400, "sendr")
@@ -286,7 +302,7 @@ def main():
         node.send()
         anna = node.account("anna", "operator")
         for case in (a_call_answers_like_the_cli_and_is_audited, unknown_fields_change_nothing,
-                     an_action_spares_mail_that_arrived_after_its_count,
+                     an_action_spares_mail_that_arrived_after_its_count, errors_have_typed_details,
                      bad_requests_name_their_cause, a_refusal_does_not_wait_for_the_body, compression_is_unimplemented,
                      a_cookie_works_only_from_the_consoles_pages, a_help_desk_lifts_one_suppression_at_a_time,
                      a_large_message_is_streamed_in_both_http_versions, a_stream_ends_with_its_deadline_or_its_account,
