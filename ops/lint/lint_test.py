@@ -12,6 +12,7 @@ import linters
 import local_names
 from build_files import add_dep, short_label
 from cases import expect_equal
+from error_texts import check_error_texts
 from functions import check_functions
 from python_imports import check_imports
 from tidy import check_order, read_layers
@@ -223,6 +224,18 @@ def labels_are_short() -> None:
                  "labels")
 
 
+def only_hints_for_the_cli_name_commands() -> None:
+    source = """return WithOverride(absl::AbortedError("in use :)"), "force", "; use --force");
+                return AtField("to", MakeStatus(code, "{} (in use); use --force", Name(')')));
+                return absl::NotFoundError("see `holdfast "
+                                           "user list`");
+                return InvalidInput("name", "expected xn--abc or -----BEGIN");"""
+    found: list[int] = []
+    for path in ("node/admin/services/new_service.cc", "node/admin/services/backup_service.cc", "ops/cli/user.cc"):
+        check_error_texts(path, source, lambda path, number, text: found.append(number))
+    expect_equal(found, [2, 3], "lines")
+
+
 def main() -> int:
     counter = cases.Cases()
     for function in (wrapped_signatures_are_measured, the_list_of_long_functions_only_shrinks, old_files_may_move,
@@ -234,7 +247,7 @@ def main() -> int:
                      a_source_is_read_again_when_a_header_below_it_changes, flake8_and_mypy_see_faults,
                      file_local_names_are_unique_in_a_unit, a_file_local_function_may_not_hide_a_shared_one,
                      missing_dependencies_are_written_in_order, labels_are_short,
-                     tests_import_only_libraries):
+                     tests_import_only_libraries, only_hints_for_the_cli_name_commands):
         counter.run(function.__name__.replace("_", " "), function)
     return counter.finish()
 

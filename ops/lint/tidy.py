@@ -8,6 +8,7 @@ import re
 import subprocess
 import sys
 
+from error_texts import check_error_texts
 from functions import LONG_FUNCTIONS, check_functions
 from python_imports import check_imports
 
@@ -147,6 +148,7 @@ def main():
         check_includes(path, lines, layers, report)
         check_order(path, lines, layers[3], report)
         check_sizes(path, lines, report)
+        check_error_texts(path, "\n".join(lines), report)
         if path.endswith(".h") and "#pragma once" not in lines:
             report(path, 1, "no #pragma once")
     check_functions(sources.items(), (ROOT / LONG_FUNCTIONS).read_text().splitlines(), report)
