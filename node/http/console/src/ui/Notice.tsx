@@ -1,10 +1,23 @@
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
-import { type ReactNode, useState } from "react";
-import { errorText, isUnreachable, OutcomeUnknown, type Query, useOverview } from "@/api";
+import { Code } from "@connectrpc/connect";
+import type { ErrorDetail } from "@proto/errors_pb";
+import type { Remedy } from "@proto/problems_pb";
+import { type ComponentType, createContext, Fragment, type ReactNode, use, useState } from "react";
+import {
+  errorText,
+  hasCode,
+  isUnreachable,
+  OutcomeUnknown,
+  type Query,
+  remedyOf,
+  useOverview,
+} from "@/api";
 import { shortTime, to, useZone } from "@/lib";
 import { Button } from "./Button";
+import { asSentence, quotedParts } from "./prose";
 import { StatusIcon, type Tone } from "./Status";
 import { Age, Text } from "./Text";
+import "./notice.css";
 
 interface NoticeProps {
   tone?: Tone;
@@ -26,6 +39,52 @@ export function Notice({ tone = "info", title, actions, children }: NoticeProps)
   );
 }
 
+/** A text by the node, with its `quoted values` styled. Not for mail or replies, which must stay exact. */
+export function Prose({ children }: { children: string }) {
+  return quotedParts(children).map(({ at, text, quoted }) => (
+    <Fragment key={at}>
+      {quoted ? (
+        <code>
+          <Text>{text}</Text>
+        </code>
+      ) : (
+        <Text>{text}</Text>
+      )}
+    </Fragment>
+  ));
+}
+
+/** The application provides RemedyButton, which depends on the features. */
+export const RemedyContext = createContext<ComponentType<{ remedy?: Remedy }>>(() => null);
+
+/** A sentence by the node, with its remedy. */
+export function Advised({ text, remedy }: { text: string; remedy?: Remedy }) {
+  const RemedyButton = use(RemedyContext);
+  return (
+    <div className="advised">
+      <span className="lines">
+        <Prose>{asSentence(text)}</Prose>
+      </span>
+      <RemedyButton remedy={remedy} />
+    </div>
+  );
+}
+
+/** An error as a sentence, with its remedy. */
+export const ErrorText = ({ error }: { error: unknown }) => (
+  <Advised text={errorText(error)} remedy={remedyOf(error)} />
+);
+
+/** The warnings of a response. */
+export function Warnings({ of }: { of?: { warnings: string[]; warningDetails?: ErrorDetail[] } }) {
+  const { warnings = [], warningDetails = [] } = of ?? {};
+  return warnings.map((text, index) => (
+    <Notice key={text} tone="attention">
+      <Advised text={warningDetails[index]?.text ?? text} remedy={warningDetails[index]?.remedy} />
+    </Notice>
+  ));
+}
+
 export function ErrorNotice({ error, actions }: { error: unknown; actions?: ReactNode }) {
   if (!error) return null;
   if (error instanceof OutcomeUnknown) {
@@ -34,16 +93,14 @@ export function ErrorNotice({ error, actions }: { error: unknown; actions?: Reac
         The change may have been made. Check the <a href={to.audit()}>audit log</a> before you
         repeat it.
         <p className="soft">
-          <Text>{error.message}</Text>
+          <Prose>{error.message}</Prose>
         </p>
       </Notice>
     );
   }
   return (
     <Notice tone="trouble" actions={actions}>
-      <span className="lines">
-        <Text>{errorText(error)}</Text>
-      </span>
+      <ErrorText error={error} />
     </Notice>
   );
 }
@@ -81,13 +138,13 @@ export function Incomplete({
   if (!first) return null;
   return (
     <Notice tone="attention" title="This may be incomplete.">
-      <Text>{first}</Text>
+      <Prose>{first}</Prose>
       {rest.length > 0 && (
         <details>
           <summary>{rest.length} more</summary>
           {rest.map((line) => (
             <p key={line}>
-              <Text>{line}</Text>
+              <Prose>{line}</Prose>
             </p>
           ))}
         </details>
@@ -108,7 +165,7 @@ function Stale({ query }: { query: Query<unknown> }) {
         </>
       }
     >
-      <Text>{errorText(query.error)}</Text>
+      <Prose>{errorText(query.error)}</Prose>
     </Notice>
   );
 }
@@ -132,6 +189,12 @@ export function Loaded<T>({
   const error = query.data === undefined ? (query.error ?? lastError) : null;
   if (error !== lastError) setLastError(error);
 
+  if (hasCode(error, Code.PermissionDenied))
+    return (
+      <Notice>
+        <ErrorText error={error} />
+      </Notice>
+    );
   if (error)
     return (
       <ErrorNotice

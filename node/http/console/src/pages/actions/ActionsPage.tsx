@@ -1,11 +1,11 @@
 import { type AutomaticAction, Pauses } from "@proto/pauses_pb";
 import { CircleCheck } from "lucide-react";
 import { useRead } from "@/api";
+import { RemedyButton } from "@/features/actions/RemedyButton";
 import { partsOf } from "@/features/actions/remedy";
 import { OperatorPauses } from "@/features/destinations/pauses";
 import { href, label, to } from "@/lib";
 import { Age, Badge, Card, type Column, Empty, Loaded, Page, Table, Text, Time } from "@/ui";
-import { UndoButton } from "./UndoButton";
 
 function routeOf({ remedy }: AutomaticAction): string {
   const { verb, operand, options } = partsOf(remedy);
@@ -43,7 +43,11 @@ const COLUMNS: Column<AutomaticAction>[] = [
     optional: true,
     cell: (action) => <Age at={action.nextTrial} />,
   },
-  { title: "Undo", kind: "actions", cell: (action) => <UndoButton action={action} /> },
+  {
+    title: "Undo",
+    kind: "actions",
+    cell: ({ remedy, subject }) => <RemedyButton remedy={remedy} subject={subject} />,
+  },
 ];
 
 export default function ActionsPage() {
@@ -63,7 +67,7 @@ export default function ActionsPage() {
               rowKey={({ kind, subject }) => `${kind} ${subject}`}
               empty={
                 <Empty icon={CircleCheck} title="No automatic action is in force">
-                  One appears here when a receiver blocks your mail, a route fails, or a sender
+                  One appears here when a receiver blocks your mail, a route fails, or a user
                   exceeds its limits.
                 </Empty>
               }

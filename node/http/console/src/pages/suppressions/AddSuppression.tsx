@@ -1,6 +1,7 @@
 import { SuppressionTable } from "@proto/suppression_pb";
 import { Plus } from "lucide-react";
-import { change } from "@/api";
+import { change, FieldError } from "@/api";
+import { STREAM, USER } from "@/features/choices";
 import { CAUSES } from "@/features/suppressions/entries";
 import { holdfast, navigate, to } from "@/lib";
 import { Action } from "@/ui";
@@ -18,8 +19,13 @@ export function AddSuppression({ initial }: { initial: string }) {
       fields={{
         address: { label: "Address", required: true, initial, half: true, inputMode: "email" },
         cause: { label: "Cause", options: CAUSES, half: true },
-        user: { label: "Sender", placeholder: "Everybody", half: true },
-        stream: { label: "Stream", placeholder: "All; bulk mail for an opt-out", half: true },
+        user: { ...USER, errorsOf: ["owner"], placeholder: "Everybody", half: true },
+        stream: {
+          ...STREAM,
+          options: { "*bulk": "All bulk streams" },
+          placeholder: "All; bulk mail for an opt-out",
+          half: true,
+        },
         note: { label: "Note", maxLength: 200 },
       }}
       command={({ address, ...options }) =>
@@ -30,7 +36,7 @@ export function AddSuppression({ initial }: { initial: string }) {
         const { problems, added, removedLater } = await change(suppressionAdd, {
           entries: [entry],
         });
-        if (problems[0]) throw new Error(problems[0].text);
+        if (problems[0]) throw new FieldError(problems[0].field, problems[0].text);
         if (removedLater) throw new Error("This suppression was lifted just now. Try again.");
         navigate(to.suppressions(address));
         return added ? `Suppressed ${address}.` : `${address} was already suppressed.`;

@@ -5,10 +5,18 @@ import { useQuery } from "@tanstack/react-query";
 import { allPages, change, useSession } from "@/api";
 import { isOptOut, nextPage, type Selection } from "@/features/suppressions/entries";
 import { count, holdfast, plural, toMs } from "@/lib";
-import { Button, FormDialog, Loaded, Notice, openDialog, REASON, type Task } from "@/ui";
+import {
+  Button,
+  countToConfirm,
+  FormDialog,
+  Loaded,
+  Notice,
+  openDialog,
+  REASON,
+  type Task,
+} from "@/ui";
 
 const { suppressionList, suppressionRemove } = SuppressionTable.method;
-const UNCONFIRMED_MAX = 100;
 
 /** `until` excludes the rows that are added after the count. */
 async function countRows(selection: Selection, signal: AbortSignal) {
@@ -56,7 +64,7 @@ function LiftMatchingDialog({ selection }: { selection: Selection }) {
       submit="Lift"
       danger
       disabled={total === 0}
-      confirm={total > UNCONFIRMED_MAX ? String(total) : undefined}
+      confirm={countToConfirm(total)}
       fields={{ reason: { ...REASON, required: true } }}
       command={({ reason }) =>
         holdfast("suppression remove", [], {

@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { asSentence, quotedParts } from "./prose";
+
+const marked = (text: string) =>
+  quotedParts(text)
+    .map((part) => (part.quoted ? `[${part.text}]` : part.text))
+    .join("");
+
+test("quoted values lose their backticks, and keep those that were typed", () => {
+  assert.equal(marked("`a` is not `b c`: no"), "[a] is not [b c]: no");
+  assert.equal(marked("no user `o`neil`"), "no user [o`neil]");
+  assert.equal(marked("no user ``id``"), "no user [`id`]");
+  assert.equal(marked("o`neil@a.test, d`arc@a.test"), "o`neil@a.test, d`arc@a.test");
+});
+
+test("a sentence does not respell a domain or an address", () => {
+  assert.equal(asSentence("a reason is required"), "A reason is required.");
+  assert.equal(asSentence("shop.example is not paused"), "shop.example is not paused.");
+  assert.equal(asSentence("Stopped."), "Stopped.");
+});
