@@ -227,7 +227,9 @@ void AddDestinationConcern(const Judged& one, absl::Time now, admin::OverviewRes
   admin::Concern& concern = AddConcern(
       {kind, one.facts->name, WhatIsWrong(one, now), {"explain", {one.facts->name}}}, response);
   concern.set_mood(one.verdict.mood);
-  concern.set_advice(AdviceFor(MeaningAt(*one.facts, CauseOf(one))));
+  const smtp::ReplyMeaning meaning = MeaningAt(*one.facts, CauseOf(one));
+  concern.set_advice(AdviceFor(meaning));
+  concern.set_rate_limited(meaning.cause == smtp::ReplyCause::kRate);
   const bool waits = one.verdict.trouble != Trouble::kRefuses && one.facts->oldest <= now;
   if (waits) SetTimestamp(one.facts->oldest, concern.mutable_since());
 }
@@ -243,10 +245,12 @@ void AddOutageConcern(std::string_view next_hop, const Outage& outage, absl::Tim
       outage.unreachable() ? "queue retry" : "queue list", {}, {{"next-hop", name}}};
   admin::Concern& concern = AddConcern({Problem::kNextHopFails, name, text, remedy}, response);
   concern.set_mood(MoodOf(outage));
+  const smtp::ReplyMeaning meaning = MeaningAt(*outage.latest, outage.cause->text);
+  concern.set_rate_limited(meaning.cause == smtp::ReplyCause::kRate);
   concern.set_advice(outage.unreachable()
                          ? "Check the host and the network path to it. Mail is retried "
                            "automatically; to retry at once:"
-                         : AdviceFor(MeaningAt(*outage.latest, outage.cause->text)));
+                         : AdviceFor(meaning));
   if (outage.oldest <= now) SetTimestamp(outage.oldest, concern.mutable_since());
 }
 

@@ -225,7 +225,9 @@ void OverviewMaker::SummarizeHosted(absl::Time now, std::vector<DestinationFacts
   const std::shared_ptr<const PrimaryIndex> index = outages.Index();
   for (admin::PrimarySummary& one : *response->mutable_hosted()->mutable_primaries()) {
     const PrimaryDomains* const primary = index->Find(one.primary());
-    if (primary == nullptr || !one.has_first_expiry()) continue;
+    if (primary == nullptr || primary->domains.empty()) continue;
+    one.set_first_domain(primary->domains.front()->name);
+    if (!one.has_first_expiry()) continue;
     absl::Time first = absl::InfiniteFuture();
     for (const HostedDomain* const domain : primary->domains) {
       const absl::Time expiry = outages.FirstExpiry(*domain).value_or(absl::InfiniteFuture());

@@ -69,9 +69,14 @@ void RankConcerns(admin::OverviewResponse* response) {
                    [](const auto& a, const auto& b) { return a.mood() > b.mood(); });
   if (concerns.empty() || concerns[0].mood() <= response->mood()) return;
   response->set_mood(concerns[0].mood());
+  std::string subject = concerns[0].subject();
+  for (const admin::PrimarySummary& one : response->hosted().primaries()) {
+    if (one.primary() == subject && !one.first_domain().empty()) {
+      subject = "the primary of " + one.first_domain();
+    }
+  }
   const int more = concerns.size() - 1;
-  response->set_headline(format("{} Needs attention: {}{}.", response->headline(),
-                                concerns[0].subject(),
+  response->set_headline(format("{} Needs attention: {}{}.", response->headline(), subject,
                                 more == 0 ? "" : format(" and {} more", more)));
 }
 

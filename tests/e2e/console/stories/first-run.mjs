@@ -8,6 +8,12 @@ export const dialogs = {
     const settings = { ...user.settings, ...user.settings.empty };
     const node = new Cluster(settings);
     const root = await user.another({}, settings);
+    // Visitors get the overview only without a proxy.
+    await root.page.route("**/overview.json", async (route) =>
+      route.fulfill({ json: await (await fetch(`${node.nodes[0].url}overview.json`)).json() }),
+    );
+    await root.open();
+    await root.sees("log in for the first steps");
     await root.open(`login/${(await node.json("console", "--local")).link.token}`);
     await root.sees("0 of 6 done");
     await root.picture("first run");
@@ -23,7 +29,20 @@ export const dialogs = {
       await root.sees(text);
     };
 
-    await root.submit("Add administrator", { Name: "ada", Role: "operator" });
+    await root.click("Add administrator");
+    await root.enter({ Name: "ada", Role: "operator" });
+    await root.click("Add");
+    await root.sees("no secrets key");
+    await node.cli(...(await root.copied("command")).split(" ").slice(1));
+    await node.until(
+      () =>
+        node.cli("secret", "set", "probe", { input: "x" }).then(
+          () => true,
+          () => false,
+        ),
+      "the node has read its key",
+    );
+    await root.confirm();
     await overviewSays("1 of 6 done");
     await root.click("Add hosted domain");
     await root.click("Close dialog");
@@ -32,6 +51,13 @@ export const dialogs = {
     await overviewSays("2 of 6 done");
     await root.submit("Add sending domain", { Domain: "first.example" });
     await overviewSays("The key of first.example signs once");
+    await root.click("Set address");
+    await root.click(/^Edit( Postmaster.*)?$/i);
+    await root.scope.getByRole("textbox").first().fill("it@first.example");
+    await root.click("Review changes");
+    await root.click("Apply");
+    await root.page.locator("dialog[open]").waitFor({ state: "hidden" });
+    await overviewSays("Reports of problems go to it@first.example.");
     await node.cli("policy", "apply", "-", {
       input: `postmaster_address: "it@first.example" routes { destination: "*" next_hop: "${settings.provider}" }`,
     });

@@ -4,7 +4,7 @@ import { useMayOpen, useOverview } from "@/api";
 import { RemedyButton } from "@/features/actions/RemedyButton";
 import { QueueButton } from "@/features/queue/QueueButton";
 import { count, shortTime } from "@/lib";
-import { Age, Badge, Button, Prose, StatusIcon, Text, toneOf } from "@/ui";
+import { Age, Badge, Button, Copyable, Prose, StatusIcon, Text, toneOf } from "@/ui";
 import { viewOfConcern } from "./targets";
 import "./overview.css";
 
@@ -30,7 +30,7 @@ function useSubject({ subject, target }: Concern): string {
 }
 
 function Item({ concern }: { concern: Concern }) {
-  const { mood, text, advice, remedy, since, until, detail } = concern;
+  const { mood, text, advice, command, since, until, detail } = concern;
   const subject = useSubject(concern);
   const mayOpen = useMayOpen();
   const [label, route] = viewOfConcern(concern);
@@ -47,13 +47,14 @@ function Item({ concern }: { concern: Concern }) {
             <Age at={since} bare />
           </small>
         )}
-        <span className="push" />
-        <QuickAction concern={concern} />
-        {mayOpen(route) && (
-          <a className="button small" href={route}>
-            {label}
-          </a>
-        )}
+        <span className="concern-buttons push">
+          <QuickAction concern={concern} />
+          {mayOpen(route) && (
+            <a className="button small" href={route}>
+              {label}
+            </a>
+          )}
+        </span>
       </div>
       <details>
         <summary>
@@ -67,7 +68,7 @@ function Item({ concern }: { concern: Concern }) {
               <Prose>{advice}</Prose>
             </p>
           )}
-          <RemedyButton remedy={remedy} only="command" />
+          {command && <Copyable label="Copy the command">{command}</Copyable>}
         </div>
       </details>
     </li>

@@ -50,12 +50,11 @@ export function NodeTable({ nodes, selected }: { nodes: NodeLook[]; selected?: s
             </Status>
           ),
         },
-        { title: "Groups led", kind: "number", cell: (node) => node.groupsLed },
+        { title: "Groups led", kind: "number", optional: true, cell: (node) => node.groupsLed },
         { title: "In/min", kind: "number", cell: (node) => rate(node.accepted) },
         { title: "Out/min", kind: "number", cell: (node) => rate(node.delivered) },
         {
           title: "Load",
-          optional: true,
           cell: (node) => (node.version ? <Load node={node} /> : <None />),
         },
         {

@@ -5,9 +5,9 @@ import { Overview, type OverviewResponse } from "@proto/overview_pb";
 import { Users } from "@proto/users_pb";
 import { Circle, CircleCheck } from "lucide-react";
 import { useEffect, useState } from "react";
-import { useMayCall, useRead } from "@/api";
-import { recall, remember } from "@/lib";
-import { Badge, Button, Card, Text } from "@/ui";
+import { useMayCall, useRead, useSession } from "@/api";
+import { href, recall, remember } from "@/lib";
+import { Badge, Button, Card, Notice, Text } from "@/ui";
 import { type Step, stepsOf } from "./steps";
 
 /** "open" once this browser has shown the list, and "closed" after Hide. */
@@ -87,6 +87,13 @@ export function FirstSteps({ overview }: { overview: OverviewResponse }) {
   const today = Boolean(overview.day?.delivered.some(Boolean));
   const month = useRead(Overview.method.series, ALL_TRAFFIC, { enabled: wanted && !today }).data;
   const delivered = today || Boolean(month?.total?.counts?.delivered);
+  if (!useSession() && overview.day && !today && !closed) {
+    return (
+      <Notice title="No mail was delivered in the last day.">
+        If this node is new, <a href={href("login")}>log in</a> for the first steps.
+      </Notice>
+    );
+  }
   if (!wanted || !((month && !delivered) || recall(STORAGE_KEY) === "open")) return null;
   const hide = () => {
     remember(STORAGE_KEY, "closed");
