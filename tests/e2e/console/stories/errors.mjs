@@ -119,6 +119,7 @@ export const dialogs = {
     await user.click("Add domain");
     const error = await errorAt(user, "Selector", { Domain: "taken.example", Selector: "one" });
     await user.audit();
+    await user.picture("error with remedy");
     await user.click("Show sending domain", error);
     await user.sees("taken.example", page.locator("h1"));
     await cluster.cli("dkim", "remove", "taken.example");
