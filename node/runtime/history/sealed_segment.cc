@@ -49,8 +49,8 @@ rocksdb::Options TableOptions(std::shared_ptr<rocksdb::Cache> cache) {
   table.cache_index_and_filter_blocks = true;
   rocksdb::Options options;
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
-  options.compression = rocksdb::kZSTD;
-  options.compression_opts.level = 1;
+  // With zstd, which older files have, a scan takes twice as long for a fifth less disk space.
+  options.compression = rocksdb::kLZ4Compression;
   return options;
 }
 

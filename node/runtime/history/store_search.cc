@@ -21,6 +21,7 @@ constexpr size_t kPageBytesMax = 2 << 20;
 constexpr size_t kShortSearchStepsMax = 2'000;
 constexpr size_t kSkipsAtOnce = 64;
 constexpr size_t kKeptScansMax = 32;
+constexpr absl::Duration kScanIdleAfter = absl::Seconds(3);
 
 absl::Time ArrivalOf(std::string_view id) {
   return queue::QueueId::Parse(id).value_or(queue::QueueId()).time();
@@ -134,22 +135,39 @@ absl::StatusOr<std::string> SkipToCommon(std::vector<IdCursor>& cursors, const T
 
 }  // namespace
 
-TextScan* StoreSearch::ResumeScan(const SearchCriteria& criteria, const Segments& segments) {
-  SearchCriteria::TextFilter filter = criteria.Filter();
-  if (filter.fragments == 0) return nullptr;
+// Not least recently used: searches that take turns would evict each other, and none would finish.
+void StoreSearch::EvictScans() {
   size_t count = 0;
   size_t candidates = 0;
-  scans_.remove_if([&](const TextScan& scan) {
-    // A new search tries again what could not be read.
-    if (scan.filter() == filter) return criteria.below().empty() && !scan.damage().empty();
-    candidates += scan.candidates();
-    return ++count >= kKeptScansMax || candidates > 2 * limits_.scan.candidates_max;
+  const auto is_surplus = [&](const KeptScan& kept) {
+    const size_t sum = candidates + kept.scan.candidates();
+    if (count == kKeptScansMax || sum > limits_.kept_candidates_max) return true;
+    ++count;
+    candidates = sum;
+    return false;
+  };
+  if (std::ranges::none_of(scans_, is_surplus)) return;
+  const absl::Duration now = clock_.SinceBoot();
+  count = candidates = 0;
+  scans_.remove_if([&](const KeptScan& kept) {
+    return now - kept.resumed > kScanIdleAfter || is_surplus(kept);
   });
-  auto scan = std::ranges::find(scans_, filter, &TextScan::filter);
-  if (scan == scans_.end()) scan = scans_.emplace(scan, std::move(filter), limits_.scan);
-  scans_.splice(scans_.begin(), scans_, scan);
-  scan->Resume(segments);
-  return &*scan;
+}
+
+TextScan* StoreSearch::ResumeScan(const SearchCriteria& criteria, const Segments& segments) {
+  const SearchCriteria::TextFilter filter = criteria.Filter();
+  if (filter.fragments == 0) return nullptr;
+  EvictScans();
+  // A new search tries again what could not be read.
+  scans_.remove_if([&](const KeptScan& kept) {
+    return kept.scan.filter() == filter && criteria.below().empty() && !kept.scan.damage().empty();
+  });
+  auto kept =
+      std::ranges::find_if(scans_, [&](const auto& one) { return one.scan.filter() == filter; });
+  if (kept == scans_.end()) kept = scans_.insert(kept, {TextScan(filter, limits_.scan), {}});
+  kept->resumed = clock_.SinceBoot();
+  kept->scan.Resume(segments);
+  return &kept->scan;
 }
 
 absl::StatusOr<admin::TraceResponse> StoreSearch::Run(const HistoryStore& store,

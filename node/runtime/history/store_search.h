@@ -8,7 +8,7 @@
 //
 // Threads: thread-safe; Run() blocks.
 // Errors:  what cannot be read is skipped, and the page has a warning for each such file.
-// Limits:  it keeps up to 32 scans, with three times `candidates_max` messages in all.
+// Limits:  32 scans with `kept_candidates_max` messages in all, and the one that runs.
 #pragma once
 
 #include <absl/time/time.h>
@@ -28,6 +28,7 @@ struct SearchLimits {
   size_t misses_max = 50;  // Of a short search.
   absl::Duration turn = absl::Milliseconds(20);
   TextScanLimits scan = {};
+  size_t kept_candidates_max = 1'000'000;
 };
 
 class StoreSearch {
@@ -43,12 +44,19 @@ class StoreSearch {
                                            const std::function<bool()>& interrupted);
 
  private:
+  struct KeptScan {
+    TextScan scan;
+    absl::Duration resumed;  // A Clock::SinceBoot().
+  };
+
+  // Beyond the limits, drops the idle scans and then the youngest.
+  void EvictScans();
   // Continues the scan of an earlier page, or begins one. Null if the criteria have no text.
   TextScan* ResumeScan(const SearchCriteria& criteria, const Segments& segments);
 
   const Clock& clock_;
   const SearchLimits limits_;
-  std::list<TextScan> scans_;  // The last used first. Only for the search that has the turn.
+  std::list<KeptScan> scans_;  // The oldest first. Only for the search that has the turn.
 };
 
 // Joins the pages that several stores returned for one request. Results are left for the next page

@@ -201,6 +201,23 @@ TEST_F(TextScanTest, SkipsTheMessagesWithoutTheText) {
   EXPECT_LT(turns_, 30U);
 }
 
+TEST_F(TextScanTest, SearchesWhoseScansDoNotFitTogetherFinishOneAfterAnother) {
+  WriteInvoices();
+  ManualClock clock(absl::UnixEpoch());
+  StoreSearch search(clock, {.misses_max = 1, .turn = {}, .kept_candidates_max = 1000});
+  std::list<admin::TraceRequest> running;
+  for (int i = 0; i < 5; ++i) running.push_back(Text(format("hello absent{}", i)));
+  const auto interrupted = [this] { return ++turns_ % 4 == 0; };
+  for (int round = 0; round < 80; ++round) {  // Without a scan, each would need 180.
+    clock.Advance(absl::Seconds(1));
+    running.remove_if([&](admin::TraceRequest& request) {
+      request.set_page_token(Page(search, request, interrupted).next_page_token());
+      return request.page_token().empty();
+    });
+  }
+  EXPECT_EQ(running.size(), 0U);
+}
+
 TEST_F(TextScanTest, NamesDamagedFilesAndFindsTheRest) {
   WriteInvoices();
   // Each hits the first invoice of its file.
