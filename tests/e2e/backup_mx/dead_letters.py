@@ -256,6 +256,8 @@ def the_advice_recovers_only_wanted_mail():
         node.cli("redeliver", "--unreported", "--deliver-to", ALICE)
         wait_output(node, "kept list --failed", "bounced.*guess.*\n.*redirected.*left")
         expect_equal((len(copies(node, "--unreported")), primary.delivered()), (1, [ALICE, ALICE]), "in the end")
+        said = node.cli("redeliver", "--failed", "--dry-run").stderr
+        expect("1 recipient was redelivered before" in said, said)
 
 
 def removal_during_the_final_dot_is_not_repeated():

@@ -134,10 +134,12 @@ def a_viewer_changes_nothing(world):
 
 def the_help_desk_changes_only_its_part_and_nothing_when_refused(world):
     protected, refused, count = world.protected(), 0, 0
+    after = world.state()
     for method, request in requests_for(world, ("HELPDESK",)):
         if method.name == "SuppressionRemove":
             world.suppress()
-        before = world.state()
+            after = world.state()
+        before = after
         status = call(world.clients["helpdesk"], method, request)
         after = world.state()
         expect_equal(after[0], protected, f"what is protected, after {method.name} {request}")

@@ -229,6 +229,7 @@ export const dialogs = {
     assert.ok(
       await user.scope.getByLabel("Send it once more").evaluate((box) => box.validity.valueMissing),
     );
+    await user.picture("a second redelivery");
     await user.click("Cancel");
     await user.click(corrected, panel(user));
     await user.sees("Redelivery of", panel(user));
@@ -254,8 +255,24 @@ export const dialogs = {
     await user.click("ida@moving.example");
     await user.sees(/Delivery is paused until .* It is sent when the pause ends\.$/);
     assert.doesNotMatch(await panel(user).innerText(), /Retry now|holdfast|`/);
+    await user.picture("paused mail");
     await user.submit("Resume", {}, { within: panel(user) });
     await reaches(cluster, `${id} status:delivered`);
+  },
+
+  async "waiting mail has its cause, and its reply as received"({ user, cluster }) {
+    const { id } = await cluster.send({ to: "jane+late@bakery.example" });
+    await user.open("queue?destination=bakery.example");
+    await user.sees(/^(Delayed|Deferred)$/, user.row("jane+late@"));
+    await user.click("jane+late@bakery.example");
+    await user.sees(
+      /is not taking mail at the moment\. The \w+ attempt is (not before|made as soon)/,
+    );
+    await user.picture("mail for a primary that is down");
+    await cluster.cli("queue", "remove", id, "--purge", "--reason", "end of the story");
+    await user.open("messages?q=to:@strict.example");
+    await openRow(user, "554 5.7.1");
+    await user.sees(/“554 5\.7\.1 Service unavailable/, panel(user));
   },
 
   async "the help desk redelivers only to the original recipient"({ user, cluster }) {
@@ -294,11 +311,6 @@ export const views = [
     await user.open("messages?q=full.inbox@postbox.example");
     await user.row("Deferred").locator("time").click();
     await user.sees("Attempts continue until", panel(user));
-  },
-  async (user) => {
-    await user.open("messages?q=to:@strict.example");
-    await user.row("Deferred").locator("time").click();
-    await user.sees(/“554 5\.7\.1 Service unavailable/, panel(user));
   },
 ];
 

@@ -6,7 +6,7 @@ export const isPause = (delay?: Delay) =>
 const CAUSES: Partial<Record<Kind, string>> = {
   [Kind.PAUSE]: "Delivery is paused",
   [Kind.MAILING_PAUSE]: "Its mailing is paused",
-  [Kind.BACKOFF]: "The receiving server is unreachable or is not accepting mail at the moment",
+  [Kind.BACKOFF]: "The receiving server is not taking mail at the moment",
   [Kind.RATE_LIMIT]: "A rate limit is slowing delivery",
   [Kind.CONNECTION_LIMIT]: "All allowed connections to the receiver are in use",
   [Kind.SOURCE_ADDRESSES]: "The sending IP addresses are paused or at their limit",

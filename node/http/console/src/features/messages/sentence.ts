@@ -78,7 +78,8 @@ function outlook({ status, delay }: Pending, moment: Moment, now: number): strin
   const next = Math.max(due, toMs(delay?.until ?? 0));
   const when =
     next > now ? `${delay ? "not before" : "due at"} ${moment(next)}` : "made as soon as possible";
-  const limit = status.expires ? ` Attempts continue until ${moment(status.expires)}.` : "";
+  const last = status.finalAfter ?? status.expires;
+  const limit = last && toMs(last) > now ? ` Attempts continue until ${moment(last)}.` : "";
   return `${cause}The ${status.attempts ? "next" : "first"} attempt is ${when}.${limit}`;
 }
 

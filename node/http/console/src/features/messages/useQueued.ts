@@ -1,9 +1,7 @@
 import { Admin, type Delay, type RecipientStatus } from "@proto/admin_pb";
 import { Explain } from "@proto/explain_pb";
 import { useRead } from "@/api";
-
-/** An explanation asks the DNS and the leader of the message's group. */
-const WHY_EVERY_MS = 15_000;
+import { WHY_EVERY_MS } from "@/features/queue/useDelays";
 
 /** A recipient that is still queued. */
 export interface Pending {
@@ -11,13 +9,10 @@ export interface Pending {
   delay?: Delay;
 }
 
-export const useWhy = (queueId: string, enabled: boolean) =>
-  useRead(Explain.method.queueWhy, { queueId }, { every: WHY_EVERY_MS, enabled });
-
 /** The present state of a message in the queue. */
 export function useQueued(queueId: string, enabled: boolean) {
   const show = useRead(Admin.method.queueShow, { queueId }, { enabled });
-  const why = useWhy(queueId, enabled);
+  const why = useRead(Explain.method.queueWhy, { queueId }, { every: WHY_EVERY_MS, enabled });
   const shown = enabled && !show.error ? show.data : undefined;
   const entry = shown?.message;
   function delayAt(destination: string) {

@@ -18,6 +18,7 @@ import {
 } from "@/ui";
 import { type Conditions, filterOf } from "./filter";
 import { QueueButton } from "./QueueButton";
+import { useDelays } from "./useDelays";
 import type { Verb } from "./verbs";
 
 function StateBadge({ state, quarantined, delay }: QueueEntry) {
@@ -97,6 +98,7 @@ export function QueuedMessages({ conditions, verbs, empty }: QueuedMessagesProps
       next: ({ nextPageToken }) => (nextPageToken ? { pageToken: nextPageToken } : undefined),
     },
   );
+  const rows = useDelays(query.data);
   const clear = () => setTicked([]);
   const choice: Column<QueueEntry> = {
     title: "State",
@@ -144,7 +146,7 @@ export function QueuedMessages({ conditions, verbs, empty }: QueuedMessagesProps
     <Card title="Messages" note="oldest first" actions={Boolean(query.data?.length) && actions}>
       <Incomplete of={query.pages} />
       <Loaded query={query}>
-        {(rows) => (
+        {() => (
           <Table
             label="Queued messages"
             rows={rows}

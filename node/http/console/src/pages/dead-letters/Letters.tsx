@@ -4,6 +4,7 @@ import { usePages, useRead } from "@/api";
 import { nextPage, useMayRedeliverAny } from "@/features/dead-letters/calls";
 import { RedeliverButton } from "@/features/dead-letters/RedeliverButton";
 import { RedeliverDialog } from "@/features/dead-letters/RedeliverDialog";
+import { CAUSES } from "@/features/destinations/causes";
 import { bytes, here, href, label, plural, useParams } from "@/lib";
 import {
   AddressLink,
@@ -59,8 +60,11 @@ const COLUMNS: Column<KeptCopy>[] = [
   },
   {
     title: "Reason",
-    kind: "grow",
-    cell: (copy) => (copy.redirectedTo ? `Redelivered to ${copy.redirectedTo}` : copy.reason),
+    kind: "wrap",
+    cell: (copy) =>
+      copy.redirectedTo
+        ? `Redelivered to ${copy.redirectedTo}`
+        : (CAUSES[copy.cause] ?? copy.reason),
   },
   {
     title: "Sender told",

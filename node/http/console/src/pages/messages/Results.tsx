@@ -50,7 +50,7 @@ function columnsFor(rows: TracedMessage[]): (Column<TracedMessage> | false)[] {
     },
     { title: "To", cell: recipientCell },
     { title: "From", optional: true, cell: senderCell },
-    { title: hasSubjects ? "Subject" : "Problem", kind: "wrap", cell: subjectCell },
+    { title: hasSubjects ? "Subject and problem" : "Problem", kind: "wrap", cell: subjectCell },
     {
       title: "Received",
       cell: (row) => (

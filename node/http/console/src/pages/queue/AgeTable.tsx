@@ -56,6 +56,8 @@ export function AgeTable({ state }: { state?: MessageState }) {
       : { destination }),
   });
   const looks = useOverview().data?.destinations;
+  const isPaused = ({ destination }: QueueSummaryRow) =>
+    !bySender && looks?.some((one) => one.destination === destination && one.pausedUntil);
   function reasonOf({ destination, waitsFor }: QueueSummaryRow): string {
     const look = looks?.find((one) => one.destination === destination);
     if (look?.pauseReason) return `Paused: ${look.pauseReason}`;
@@ -106,7 +108,7 @@ export function AgeTable({ state }: { state?: MessageState }) {
                 {
                   title: "Actions",
                   kind: "actions",
-                  cell: (row) => <QueueButton verb="retry" mail={mailOf(row)} />,
+                  cell: (row) => !isPaused(row) && <QueueButton verb="retry" mail={mailOf(row)} />,
                 },
               ]}
             />
