@@ -12,8 +12,9 @@ interface Props {
 
 /** Loads the cluster's listeners for a use, and says what keeps clients from reaching them. */
 export function Listeners({ use, children }: Props) {
+  // In a new tab, because the dialog may hold a password that is shown only once.
   const setUp = (
-    <a className="button" href={href("settings", { tab: "ports" })}>
+    <a className="button" target="_blank" rel="noopener" href={href("settings", { tab: "ports" })}>
       Show ports
     </a>
   );

@@ -102,7 +102,7 @@ function DrainDialog({ node: { nodeId }, serving }: Props) {
       <div className="stack">
         <p>
           It refuses new mail, hands its groups to the other nodes and finishes its deliveries. It
-          still stores mail and votes for as long as it runs.
+          still stores mail and votes; stopping it then counts as a failure.
           {serving && " It also continues to serve this console."}
         </p>
         <Forecast query={forecast} />
@@ -129,7 +129,8 @@ function RestartDialog({ node: { nodeId, hostname }, serving }: Props) {
       <div className="stack">
         <p>
           It is drained first, which can take a minute, and returns to service by itself.
-          {serving && " It serves this console, which reconnects when the node is back. If you came by a login link, you may need a new one."}
+          {serving &&
+            " It serves this console, which reconnects when the node is back. If you came by a login link, you may need a new one."}
         </p>
         <Forecast query={forecast} />
       </div>

@@ -15,7 +15,7 @@ function Added({ name, notes }: { name: string; notes: string[] }) {
   return (
     <>
       <Notice tone="well" title={<Text>{`Added ${name}.`}</Text>}>
-        <a href={href("hosted", { domain: name, tab: "recipients" })}>List its recipients</a>, and
+        <a href={href("hosted", { domain: name, tab: "recipients" })}>Upload its recipients</a>, and
         then publish these MX records.
       </Notice>
       <Findings lines={notes} />

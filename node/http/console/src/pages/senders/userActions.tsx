@@ -28,12 +28,14 @@ function NewLogin({ name, password }: { name: string; password: string }) {
   return (
     <>
       <p>Enter this in the application or device. The password is not shown again.</p>
-      <Facts
-        items={{
-          "User name": <Copyable label="Copy the user name">{name}</Copyable>,
-          Password: <Copyable label="Copy the password">{password}</Copyable>,
-        }}
-      />
+      <div className="user-login">
+        <Facts
+          items={{
+            "User name": <Copyable label="Copy the user name">{name}</Copyable>,
+            Password: <Copyable label="Copy the password">{password}</Copyable>,
+          }}
+        />
+      </div>
       <ClientSettings />
     </>
   );
