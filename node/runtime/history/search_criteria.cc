@@ -44,8 +44,8 @@ void AppendSearchedText(const admin::MailEvent& event, std::string& text) {
   std::ranges::for_each(event.redirects(), add, &admin::Redirect::from);
 }
 
-// The end of a fragment that an event must have in a single string. ReplyOf() joins a number and two
-// strings, and SenderOf() makes up "<>".
+// The end of a fragment that an event must have in a single string. ReplyOf() joins a number and
+// two strings, and SenderOf() makes up "<>".
 std::string_view StoredPartOf(std::string_view fragment) {
   const std::string_view codes = fragment.substr(0, fragment.find_first_not_of("0123456789. "));
   const bool may_be_code = fragment.size() <= 3 && codes == fragment;

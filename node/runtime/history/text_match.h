@@ -12,7 +12,7 @@ namespace holdfast::node {
 // In lower case, also beyond ASCII.
 std::string FoldCase(std::string text);
 
-// A few byte strings. If FoldCase(text) contains `folded`, FindNeedle() finds one of them in `text`.
+// A few byte strings. If FoldCase(text) contains `folded`, FindNeedle() finds one in `text`.
 std::vector<std::string> NeedlesOf(std::string_view folded);
 
 // As bytes.find(needle, from), but the needle's small ASCII letters also match capitals.
