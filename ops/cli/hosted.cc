@@ -368,9 +368,6 @@ void PrintHostedDomain(Session& session, const admin::HostedShowResponse& respon
                         BytesText(state.kept_bytes()), TimeText(state.kept_since())));
   }
   for (const std::string& note : response.notes()) line("note", note);
-  if (!state.has_recipient_list())
-    line("note", "To give it a recipient list, run `holdfast recipients import`.");
-  if (state.has_resume_command()) line("note", "To resume at once, run: " + state.resume_command());
 }
 
 void AddHostedShow(CLI::App* hosted, Session& session) {

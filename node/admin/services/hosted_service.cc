@@ -10,6 +10,7 @@
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/backup_mx/hosted/domain_editor.h"
+#include "node/backup_mx/hosted/hosted_note.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
 #include "node/backup_mx/hosted/list_editor.h"
 #include "node/backup_mx/hosted/list_import.h"
@@ -47,13 +48,14 @@ void FillHostedProfile(const DomainProfile& profile, admin::HostedProfile* out) 
 }
 
 std::vector<std::string> HostedNotes(const PolicySnapshot& policy, const HostedDomain& domain,
-                                     const admin::HostedDomainState& state) {
+                                     admin::HostedDomainState& state) {
   std::vector<std::string> notes;
   if (!state.has_recipient_list() && state.aliases() == 0 &&
       domain.profile->verify == RecipientVerification::kListOnly) {
-    notes.push_back(
-        "Every address is accepted. Import a recipient list, or use a profile with "
-        "verify: ASK_PRIMARY.");
+    AddHostedNote("Every address is accepted.",
+                  {"recipients import", {}, {{"domain", domain.name}}},
+                  " Run `holdfast recipients import`, or use a profile with verify: ASK_PRIMARY.",
+                  &state, &notes);
   }
   if (domain.profile->name != domain.profile_name) {
     notes.push_back(format("The policy has no profile `{}`, so the default profile applies.",

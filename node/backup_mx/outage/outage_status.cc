@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/backup_mx/hosted/hosted_note.h"
 #include "node/backup_mx/outage/outage_notice.h"
-#include "node/common/error_detail.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/limits/pause_lookup.h"
 #include "node/replication/control/pauses.h"
@@ -271,11 +271,10 @@ void OutageStatus::Describe(const HostedDomain& domain, absl::Time /*deadline*/,
                             admin::HostedDomainState* out, std::vector<std::string>* notes) {
   const std::shared_ptr<const PrimaryState> state = StateOf(domain.primary);
   if (const GuardPause* const pause = state->PauseFor(domain.name)) {
-    notes->push_back(
-        format("Delivery is paused since {}. Repair the primary.", OutageTimeText(pause->since)));
     const Remedy resume = ResumeOf(*state, domain);
-    *out->mutable_resume() = RemedyMessage(resume);
-    out->set_resume_command(resume.Command());
+    AddHostedNote(
+        format("Delivery is paused since {}. Repair the primary.", OutageTimeText(pause->since)),
+        resume, " To resume at once, run: " + resume.Command(), out, notes);
   } else if (state->phase == PrimaryPhase::kFailing) {
     notes->push_back(format("The primary does not accept mail: {}", state->last_error));
   } else if (const PrimaryFault* const fault = state->FaultFor(domain.name)) {

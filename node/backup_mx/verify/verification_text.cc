@@ -11,8 +11,7 @@ std::string VerifiedTimeText(absl::Time time) {
 
 std::string CatchAllNote(const VerificationFacts& domain) {
   return format(
-      "The primary {} accepts every address of {}, so no address can be verified or learned. "
-      "Import a recipient list.",
+      "The primary {} accepts every address of {}, so no address can be verified or learned.",
       domain.primary, domain.name);
 }
 
@@ -35,7 +34,7 @@ std::string DecisionStep(const VerificationFacts& domain, const RcptDecision& de
     case RcptBasis::kConfirmedNow:
       return format("The primary {} accepts the address: {}", primary, decision.detail);
     case RcptBasis::kCatchAll:
-      return CatchAllNote(domain);
+      return CatchAllNote(domain) + kImportHint;
     case RcptBasis::kPrimaryAway:
       return format("The address is not confirmed, and the primary {} is unavailable: {}", primary,
                     decision.detail);
@@ -116,7 +115,7 @@ std::vector<std::string> VerificationNotes(const VerificationFacts& domain, uint
   if (has_list) return {};
   return {format(
       "Only addresses that were seen here are verified ({} so far), and a backup MX sees little "
-      "mail while the primary works. Import a recipient list.",
+      "mail while the primary works.",
       confirmed)};
 }
 

@@ -14,6 +14,8 @@
 
 namespace holdfast::node {
 
+inline constexpr char kImportHint[] = " Load a list with `holdfast recipients import`.";
+
 // The hourly limit of a domain's unverified recipients, as it applied to RcptBasis::kPrimaryAway.
 struct UnverifiedUse {
   enum class Result { kAllowed, kExceeded, kUnknown };

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "node/backup_mx/hosted/hosted_note.h"
 #include "proto/hosted.pb.h"
 
 namespace holdfast::node {
@@ -313,8 +314,9 @@ void Verifier::Describe(const HostedDomain& domain, absl::Time /*deadline*/,
   const uint64_t confirmed = list.ok() && list->has_value() ? (*list)->rows : 0;
   state->set_verified_recipients(confirmed);
   state->set_primary_accepts_all(VerificationCore::AcceptsAll(facts));
-  for (std::string& note : VerificationNotes(facts, confirmed, state->has_recipient_list())) {
-    notes->push_back(std::move(note));
+  for (const std::string& note : VerificationNotes(facts, confirmed, state->has_recipient_list())) {
+    AddHostedNote(note, {"recipients import", {}, {{"domain", domain.name}}}, kImportHint, state,
+                  notes);
   }
   MutexLock lock(mutex_);
   if (const auto refused = probe_refusals_.find(domain.name); refused != probe_refusals_.end()) {

@@ -46,9 +46,9 @@ std::vector<absl::Status> MailingWarnings::OfDomain(const std::string& domain,
   const Result reports = checked.Wait(is_posted ? wait : absl::ZeroDuration())
                              .value_or(absl::UnavailableError("DNS did not answer in time"));
   if (!reports.ok()) {
-    return {DomainWarning(
-        format("the sending domain {} was not checked: {}", domain, Message(reports.status())),
-        domain)};
+    return {WithRemedy(absl::UnavailableError(format("the sending domain {} was not checked: {}",
+                                                     domain, Message(reports.status()))),
+                       {"domain check", {domain}}, "; run {}")};
   }
   std::vector<absl::Status> warnings;
   for (const DomainReport& report : reports->domains) {

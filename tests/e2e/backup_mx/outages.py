@@ -94,7 +94,7 @@ def wait_arrived(world, identities):
 
 def resume_as_advised(world, domain=DOMAIN):
     """Runs the command that `hosted show` gives, once the pause is recorded."""
-    command = shown(world.node, domain)["state"]["resume_command"].split()[1:]
+    command = re.search(r"run: holdfast (.*)", "\n".join(shown(world.node, domain)["notes"])).group(1).split()
     cases.wait_until(lambda: world.node.cli(*command, check=False).returncode == 0, SECONDS, f"{command} succeeds", 0.2)
 
 

@@ -1,9 +1,8 @@
 import { Hosted, type HostedDomainState, type HostedProfile } from "@proto/hosted_pb";
 import { useRead } from "@/api";
-import { RemedyButton } from "@/features/actions/RemedyButton";
 import { QueueButton } from "@/features/queue/QueueButton";
 import { bytes, count, href, label, plural, to, useParams } from "@/lib";
-import { Age, Card, Facts, Loaded, Notice, Page, Prose, Tabs, Text, TextLink, Time } from "@/ui";
+import { Advised, Age, Card, Facts, Loaded, Notice, Page, Tabs, Text, TextLink, Time } from "@/ui";
 import { EditDomain, RemoveDomain } from "./domainActions";
 import { KeptCopies } from "./KeptCopies";
 import { ListTab } from "./ListTab";
@@ -99,7 +98,7 @@ export function DomainPage({ name }: { name: string }) {
             <a className="button" href={to.audit(domain)}>
               Changes
             </a>
-            <RemedyButton remedy={state.resume} />
+
             <EditDomain settings={state.settings} />
             <RemoveDomain domain={domain} state={state} />
           </>
@@ -113,7 +112,10 @@ export function DomainPage({ name }: { name: string }) {
             <>
               {notes.map((note) => (
                 <Notice tone={state.primaryState === "up" ? "info" : "attention"} key={note}>
-                  <Prose>{note}</Prose>
+                  <Advised
+                    text={state.noteDetails[note]?.text ?? note}
+                    remedy={state.noteDetails[note]?.remedy}
+                  />
                 </Notice>
               ))}
               <Tabs
