@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/problem_kinds.h"
+#include "node/admin/explain/reply_explainer.h"
 #include "node/admin/overview/overview_text.h"
 #include "smtp/protocol/reply_meaning.h"
 
@@ -204,8 +205,8 @@ std::string AdviceFor(const smtp::ReplyMeaning& meaning) {
   if (meaning.cause == smtp::ReplyCause::kGreylisting) {
     return "Greylisting normally ends within minutes. Contact the destination's postmaster.";
   }
-  if (known->meaning.empty()) return Sentence(known->advice);
-  return format("{} {}", Sentence(known->meaning), Sentence(known->advice));
+  if (known->meaning.empty()) return Sentence(AdviceText(*known));
+  return format("{} {}", Sentence(known->meaning), Sentence(AdviceText(*known)));
 }
 
 std::string WhatIsWrong(const Judged& one, absl::Time now) {

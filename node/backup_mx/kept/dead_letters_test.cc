@@ -146,6 +146,15 @@ class DeadLettersTest : public ::testing::Test {
   std::set<queue::QueueId> lapsed_;
 };
 
+TEST_F(DeadLettersTest, TheReasonHasOnlyTheStatusThatWasReceived) {
+  Fail(1, {.text = "4.7.9 5.7.9 blocked"});
+  MailSelection all;
+  all.kind = MailSelection::Kind::kKept;
+  const MailPage page = *SelectMail(rows_.tables(), all, "");
+  EXPECT_EQ(page.mail.at(0).copies.at(0).letter().reason(), "550 4.7.9 5.7.9 blocked");
+  EXPECT_EQ(DescribeCopy(rows_.tables(), all, page.mail[0].source)->reason(), "550 5.7.9 blocked");
+}
+
 TEST_F(DeadLettersTest, ALetterFollowsItsDsn) {
   for (uint32_t id = 1; id <= 4; ++id) Fail(id, {.dsn = id + 10});
   Deliver(11);
