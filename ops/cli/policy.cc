@@ -273,6 +273,7 @@ void EditPolicy(Session& session, admin::PolicyApplyRequest request) {
   admin::PolicyShowResponse current;
   if (!session.Call(&Stub::PolicyShow, admin::PolicyShowRequest(), &current)) return;
   request.set_expected_version(current.version().version());
+  request.set_expect_default(request.expected_version() == 0);
   const char* const temporary = std::getenv("TMPDIR");
   std::string directory = format("{}/holdfast-XXXXXX", temporary == nullptr ? "/tmp" : temporary);
   if (mkdtemp(directory.data()) == nullptr) {
@@ -424,6 +425,7 @@ void AddRollback(CLI::App* policy, Session& session) {
     request.set_policy_text(earlier.policy_text());
     request.set_earlier(true);
     request.set_expected_version(current.version().version());
+    request.set_expect_default(request.expected_version() == 0);
     request.set_comment(comment->empty() ? format("rollback to version {}", *version) : *comment);
     Apply(session, request, format("version {}", *version));
   });

@@ -80,10 +80,11 @@ class Servers:
         records = self._zone.get(name, dns_responder.Answer()).records
         self._zone[name] = dns_responder.Answer((*records, (kind, value)))
 
-    def add_host(self, name: str) -> str:
-        """Starts a receiving server, and returns it as a next hop."""
+    def add_host(self, name: str, password: str = "") -> str:
+        """Starts a receiving server, and returns it as a next hop. With a password, it requires SMTP AUTH."""
         session = functools.partial(smtp.SMTP, self, hostname=name, enable_SMTPUTF8=True, tls_context=self._tls,
-                                    loop=self._loop)
+                                    auth_required=bool(password), loop=self._loop,
+                                    auth_callback=lambda _mechanism, _user, given: given == password.encode())
         start = self._loop.create_server(session, "127.0.0.1", 0)
         server = asyncio.run_coroutine_threadsafe(start, self._loop).result()
         self.publish(name, dns_responder.A, "127.0.0.1")

@@ -165,6 +165,20 @@ export const dialogs = {
       assert.ok((await cluster.send({ to: "ann@ports.example" }, { port })).id);
     }
   },
+
+  async "change the ports of all nodes, one at a time"({ user, page, cluster }) {
+    await user.open("settings?tab=ports");
+    await user.click("Edit all nodes");
+    await user.fill("Ready address", "127.0.0.1:0");
+    await user.click("Review changes");
+    await user.click("Apply and restart");
+    for (const done of [1, 2]) await user.sees(`${done} of 3 nodes are changed`);
+    await user.sees("Changed the ports of 3 nodes");
+    await page.getByText("Ready address").nth(2).waitFor();
+    for (const { smtpPort: port } of cluster.nodes) {
+      assert.ok((await cluster.send({ to: "ann@ports.example" }, { port })).id);
+    }
+  },
 };
 
 export const views = [

@@ -127,13 +127,15 @@ export function SchemaFields({
     const { name, message } = field;
     const set = (values: string[] | Settings[]) => onChange({ ...value, [name]: values });
     if (!message) {
+      // Further errors of one value only follow from the first.
+      const errors = within(problems, name).slice(0, field.fieldKind === "list" ? undefined : 1);
       return (
         <ScalarControl
           key={name}
           field={field}
           values={textsOf(value, name)}
           onChange={set}
-          error={errorOf(within(problems, name))}
+          error={errorOf(errors)}
         />
       );
     }

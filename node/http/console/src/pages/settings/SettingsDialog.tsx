@@ -1,6 +1,6 @@
 import type { DescField, DescMessage } from "@bufbuild/protobuf";
 import { type ReactNode, useState } from "react";
-import { type Settings, same } from "@/features/policy/values";
+import { messagesOf, type Settings, same } from "@/features/policy/values";
 import { FormDialog, Loading } from "@/ui";
 import { layoutOf } from "./describe";
 import { type Problem, SchemaFields } from "./SchemaFields";
@@ -14,6 +14,12 @@ interface SettingsDialogProps {
   check: (value: Settings) => Promise<Problem[]>;
   /** The dialog that shows the difference and applies it. */
   review: (value: Settings, back: () => void) => ReactNode;
+}
+
+/** All values of the innermost field of a path. */
+function valuesAt(settings: Settings, [step, ...rest]: Problem["path"]): Settings[string] {
+  if (!step || rest.length === 0) return step && settings[step.name];
+  return valuesAt(messagesOf(settings, step.name)[step.index] ?? {}, rest);
 }
 
 /** A form that leads to a review, and keeps its input if the review is cancelled. */
@@ -36,6 +42,11 @@ export function SettingsDialog({
   const [secrets] = useState(new Map<string, () => Promise<boolean>>());
   if (isReviewed) return review(value, () => setReviewed(false));
 
+  function edit(edited: Settings) {
+    setShown(edited);
+    setProblems(problems.filter(({ path }) => same(valuesAt(shown, path), valuesAt(edited, path))));
+  }
+
   async function run() {
     const invalid = new Error("Correct the errors above. The settings are unchanged.");
     setProblems([]);
@@ -53,7 +64,7 @@ export function SettingsDialog({
           type={type}
           fields={fields}
           value={shown}
-          onChange={setShown}
+          onChange={edit}
           problems={problems}
         />
       </NewSecrets>
