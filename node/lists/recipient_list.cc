@@ -103,10 +103,15 @@ class RecipientCollector {
     std::vector<std::string_view> words;
     bool has_other_types = false;
     for (cell = WithoutDisplayName(cell); !cell.empty();) {
-      const std::string_view word = TakeListWord(&cell, kEnds);
+      std::string_view word = TakeListWord(&cell, kEnds);
       if (!cell.empty()) cell.remove_prefix(1);
-      has_other_types |= HasOtherAddressType(word);
-      if (!word.empty()) words.push_back(word);
+      // "+" may join typed addresses. No domain contains one.
+      const bool is_typed = word.find(':') < word.find_first_of("@\"");
+      while (!word.empty()) {
+        words.push_back(is_typed ? word.substr(0, word.find('+', word.find('@'))) : word);
+        word.remove_prefix(std::min(word.size(), words.back().size() + 1));
+        has_other_types |= HasOtherAddressType(words.back());
+      }
     }
     for (const std::string_view word : words) {
       const bool is_smtp = StartsWithIgnoringCase(word, "smtp:") ||

@@ -50,6 +50,7 @@ constexpr std::string_view kFilesOfAnnaAndBen[] = {
     "sep=;\nName;E-Mail;Manager\nAnna;anna@a.example;boss@c.example\n;;\nBen;ben@b.example;\n",
     "Mail users,,\n\nName,Note,Email\nAnna,\"two\n# lines\",anna@a.example\nBen,,ben@b.example\n",
     "Name|Email\nAnna|anna@a.example\nRoom 1|\nName|Email\nBen|ben@b.example\n",
+    "Name,Proxy addresses\nAnna,SMTP:anna@a.example+SIP:a@c.example+smtp:ben@b.example\n",
     "user,domain,password\nanna,a.example,x\nben,b.example,y\n",
     "#TYPE Selected.Mailbox\n\"Alias\",\"EmailAddresses\"\n"
     "\"anna\",\"SIP:a@c.example SMTP:anna@a.example X500:/o=Org/ou=First Group (FY)/cn=anna\"\n"

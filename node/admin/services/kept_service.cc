@@ -86,6 +86,10 @@ absl::Status CheckCopyRights(const AdminCall& call, const SelectedMail& mail) {
   const auto is_stopped = [](const auto& copy) {
     return copy.letter().cause().name() == "operator" || copy.letter().has_held_reason();
   };
+  // A redelivery that fails replaces the copy. One that an operator removed leaves only this mark.
+  const auto is_used = [](const auto& copy) { return !copy.redelivered_as().empty(); };
+  if (std::ranges::any_of(mail.copies, is_used))
+    return CheckRole(call.role, admin::OPERATOR, "a second redelivery", call.actor);
   if (std::ranges::none_of(mail.copies, is_stopped)) return absl::OkStatus();
   return CheckRole(call.role, admin::OPERATOR, "redelivery of mail that an operator stopped",
                    call.actor);

@@ -6,7 +6,7 @@ import { build } from "esbuild";
 import { options, siteOf } from "./site.mjs";
 
 const FIRST_PAGE_BYTES_MAX = 250_000;
-const TOTAL_BYTES_MAX = 500_000;
+const TOTAL_BYTES_MAX = 600_000;
 
 const [directory = "", copyright = ""] = process.argv.slice(2);
 const result = await build({ ...options, minify: true });

@@ -58,10 +58,27 @@ export const dialogs = {
     await root.click("Apply");
     await root.page.locator("dialog[open]").waitFor({ state: "hidden" });
     await overviewSays("Reports of problems go to it@first.example.");
-    await node.cli("policy", "apply", "-", {
-      input: `postmaster_address: "it@first.example" routes { destination: "*" next_hop: "${settings.provider}" }`,
-    });
-    await root.sees("Mail leaves through smtp.provider.example.");
+    // Somebody else creates the first policy while this change is on its way.
+    await root.page.route(
+      "**/PolicyApply",
+      async (call) => {
+        const input = `routes { destination: "*" next_hop: "${settings.provider}" }`;
+        await node.cli("policy", "apply", "-", { input });
+        await call.continue();
+      },
+      { times: 1 },
+    );
+    await root.open("settings?field=postmaster_address");
+    await root.click("Edit Postmaster address");
+    await root.fill("Postmaster address", "it@first.example");
+    await root.click("Review changes");
+    await root.sees("changes to version 0 ");
+    await root.click("Apply");
+    await root.sees("Somebody else has applied a newer version");
+    await root.sees("changes to version 1 ");
+    await root.click("Apply");
+    await root.sees("Version 2 is in force");
+    await overviewSays("Mail leaves through smtp.provider.example.");
     await root.sees("4 of 6 done");
     await node.send({ to: "jane@inbox.example" });
     await root.sees("5 of 6 done");

@@ -219,7 +219,7 @@ export const dialogs = {
     }
     await panel(user).getByLabel("Recipient").selectOption(gone);
     await user.submit("Redeliver", { "Deliver to": corrected });
-    await user.sees(/Bounced .* Redelivered to clerk@four\.example at /);
+    await user.sees(/Bounced .* Sent again to clerk@four\.example at .*, and delivered/);
     assert.match(
       await cluster.cli("trace", id, { node: cluster.nodes[2] }),
       new RegExp(`redelivery .* to ${corrected} instead of ${gone} +delivered`),
@@ -291,6 +291,27 @@ export const dialogs = {
     assert.equal(await desk.scope.getByLabel("Deliver to").count(), 0);
     await desk.click("Redeliver");
     await desk.sees(/A redelivery to former\.desk@four\.example at .* did not arrive/);
+  },
+
+  async "two people redeliver the same bounce"({ user, cluster }) {
+    const { id } = await cluster.send({ to: "former.twice@four.example" });
+    await reaches(cluster, `${id} status:bounced`);
+    await user.open(`messages?q=${id}&id=${id}`);
+    await user.click("Redeliver");
+    await user.sees("Redeliver 1 message");
+    const { job } = await callApi(user, "Kept/RedeliverBegin", {
+      selection: { queue_ids: [id] },
+      to: "twice@four.example",
+    });
+    await callApi(user, "Kept/RedeliverStep", { job });
+    await user.sees(/Sent again .* and delivered/);
+    await user.click("Redeliver");
+    await user.sees("Nothing was queued.");
+    await user.sees("This mail was redelivered before.");
+    const desk = await user.another();
+    await desk.logIn("hugo", await cluster.addAccount("hugo", "helpdesk"));
+    const again = await callApi(desk, "Kept/RedeliverBegin", { selection: { queue_ids: [id] } });
+    assert.equal(again.code, "permission_denied");
   },
 
   async "continue a redelivery"({ user, cluster }) {

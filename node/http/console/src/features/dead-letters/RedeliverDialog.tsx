@@ -28,29 +28,33 @@ async function countCopies(asked: KeptSelection, signal: AbortSignal) {
 
 interface Props {
   selection: KeptSelection;
+  /** Of a single message. */
+  recipients?: string[];
   /** The other mailboxes that have got this mail already. */
   sentTo?: string[];
 }
 
-export function RedeliverDialog({ selection, sentTo = [] }: Props) {
+export function RedeliverDialog({ selection, recipients = [], sentTo = [] }: Props) {
   const unrestricted = useMayRedeliverAny();
   const [include, setInclude] = useState<string[]>([]);
   // After Stop or an error, a second job would send the same mail again.
   const [begun, setBegun] = useState("");
+  const [recounts, setRecounts] = useState(0);
   const { counted, error } = useDryRun(
     (signal) => countCopies({ ...selection, include }, signal),
-    include.join(),
+    `${include} ${recounts}`,
   );
   const pages = counted?.pages ?? [];
   const sum = (part: (page: RedeliverBeginResponse) => bigint | undefined) =>
     pages.reduce((total, page) => total + Number(part(page) ?? 0), 0);
   const messages = sum((page) => page.messages);
   const repeats = sum((page) => page.redeliveredBefore);
+  const names = recipients.join(", ") || selection.recipient;
   const gaps = pages.map((page) => page.incomplete).filter(Boolean);
   const partial = gaps.length > 0;
   const notes = {
     "skipped, because an earlier redelivery is still queued": sum((page) => page.skipped?.waiting),
-    "skipped, because the sending user is suspended or was replaced": sum(
+    "skipped, because the sending user is paused or was replaced": sum(
       (page) => page.skipped?.suspended,
     ),
     "skipped, because the address is suppressed": sum((page) => page.skipped?.suppressed),
@@ -70,7 +74,7 @@ export function RedeliverDialog({ selection, sentTo = [] }: Props) {
           label: "Deliver to",
           placeholder: selection.recipient || "The original recipients",
           hint: "Leave it empty, or enter a corrected address.",
-          when: () => unrestricted,
+          when: () => unrestricted && recipients.length <= 1,
           inputMode: "email",
           readOnly: Boolean(begun),
         },
@@ -92,6 +96,11 @@ export function RedeliverDialog({ selection, sentTo = [] }: Props) {
       }
       run={async ({ to, reason }, task) => {
         if (begun) return runJob(begun, task);
+        const now = await countCopies({ ...selection, include }, task.signal);
+        if (now.pages.reduce((total, page) => total + page.redeliveredBefore, 0n) > repeats) {
+          setRecounts(recounts + 1);
+          throw new Error("Somebody else has redelivered this mail meanwhile. Nothing was queued.");
+        }
         const { job } = await change(Kept.method.redeliverBegin, {
           to,
           reason,
@@ -105,10 +114,10 @@ export function RedeliverDialog({ selection, sentTo = [] }: Props) {
       <div className="stack tight">
         <p>
           The mail
-          {selection.recipient && (
+          {names && (
             <>
               {" "}
-              for <Text>{selection.recipient}</Text>
+              for <Text>{names}</Text>
             </>
           )}{" "}
           is queued again under a new queue ID.{" "}

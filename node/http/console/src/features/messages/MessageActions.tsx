@@ -8,6 +8,7 @@ import { RedeliverButton } from "@/features/dead-letters/RedeliverButton";
 import { selectionOfCopies } from "@/features/dead-letters/selection";
 import { isPause } from "@/features/destinations/delays";
 import { QueueButton } from "@/features/queue/QueueButton";
+import { to } from "@/lib";
 import { Boundary, Button, Dialog, openDialog, Prose } from "@/ui";
 import { isWaiting } from "./outcomes";
 import type { Source } from "./preview/content";
@@ -36,15 +37,26 @@ interface Props {
   id: string;
   /** Absent if the history has been pruned. */
   message?: TracedMessage;
-  /** Only this recipient's mail is redelivered. */
   recipient?: TracedRecipient;
+  /** Only the mail of these addresses is redelivered. */
+  asked?: string[];
   queued: Queued;
 }
 
 /** The same on every page that shows a message. */
-export function MessageActions({ id, message, recipient, queued: { entry, pending } }: Props) {
+export function MessageActions({
+  id,
+  message,
+  recipient,
+  asked,
+  queued: { entry, pending },
+}: Props) {
   const { copies, known, error } = useCopies(id, message);
-  const own = copies.filter((copy) => !recipient || copy.recipient === recipient.address);
+  const own = copies.filter((copy) => !asked || asked.includes(copy.recipient));
+  // A redelivery selects one recipient of a message, or all of them.
+  const isSelectable =
+    own.length === copies.length || own.every((copy) => copy.recipient === own[0]?.recipient);
+  const latest = recipient?.redeliveries.at(-1);
   const held = entry?.state === MessageState.HELD;
   const waits = message ? message.recipients.some(isWaiting) : Boolean(entry);
   const stored = waits || copies.length > 0;
@@ -58,12 +70,21 @@ export function MessageActions({ id, message, recipient, queued: { entry, pendin
           Retry now
         </QueueButton>
       )}
-      <RedeliverButton copies={own} />
+      {isSelectable ? (
+        <RedeliverButton copies={own} />
+      ) : (
+        <small>To redeliver, choose a recipient.</small>
+      )}
       {entry &&
         ([held ? "release" : "hold", "bounce", "remove"] as const).map((verb) => (
           <QueueButton key={verb} verb={verb} mail={[id]} />
         ))}
-      {!stored && known && !recipient?.redeliveries.length && (
+      {!stored && known && latest && (
+        <small>
+          Any kept copy now belongs to <a href={to.message(latest.queueId)}>the redelivery</a>.
+        </small>
+      )}
+      {!stored && known && !latest && (
         <small>No copy is kept, so it cannot be read or sent again.</small>
       )}
       {!stored && error && (

@@ -26,12 +26,18 @@ const TITLES: Record<string, string> = { rejected: "Rejected mail", login_failed
 interface SummaryProps {
   message: TracedMessage;
   address?: string;
+  asked?: string[];
   pending: Pending[];
 }
 
-function Summary({ message, address, pending }: SummaryProps) {
+function Summary({ message, address, asked, pending }: SummaryProps) {
   const recipient = recipientOf(message, address);
-  const text = visible(sentence(message, useZone(), { address, pending }));
+  const recipients = message.recipients.filter(
+    (one) => recipient || !asked || asked.includes(one.address),
+  );
+  const described = { ...message, recipients };
+  const isPart = recipients.length < message.recipients.length;
+  const text = visible(sentence(described, useZone(), { address, pending }));
   const choices = worstFirst(message).map((one) => [
     one.address,
     `${visible(one.address)} (${stateOf(one)})`,
@@ -41,14 +47,18 @@ function Summary({ message, address, pending }: SummaryProps) {
       {choices.length > 1 && (
         <Select
           label="Recipient"
-          options={{ "*": "All recipients", ...Object.fromEntries(choices) }}
-          value={recipient?.address ?? "*"}
+          options={{
+            ...(isPart && { "": "Matching recipients" }),
+            "*": "All recipients",
+            ...Object.fromEntries(choices),
+          }}
+          value={recipient?.address ?? (isPart ? "" : "*")}
           onChange={(chosen) => navigate(here({ for: chosen }))}
         />
       )}
       <div
         className="message-summary"
-        data-tone={outcomeTone(recipient ? stateOf(recipient) : outcomeOf(message))}
+        data-tone={outcomeTone(recipient ? stateOf(recipient) : outcomeOf(described))}
       >
         <p>{text}</p>
         <CopyButton text={text} label="Copy for a ticket" />
@@ -70,15 +80,18 @@ interface Props {
   id: string;
   /** The recipient to describe, unless the route names one in `for`. */
   recipient?: string;
+  /** Without a single one: those that the search has matched, such as the members of an alias. */
+  among?: string[];
 }
 
 /** One message, rejection or failed login: what became of it, why, and what can be done. */
-export function MessagePanel({ id, recipient: searched }: Props) {
+export function MessagePanel({ id, recipient: searched, among }: Props) {
   const query = useRead(History.method.trace, { queueId: id, withRejections: true });
   const message = query.data && resultsOf(query.data)[0];
   const queued = useQueued(id, message ? message.recipients.some(isWaiting) : query.isFetched);
   const { for: address = searched } = useParams();
   const recipient = message && recipientOf(message, address);
+  const asked = recipient ? [recipient.address] : address ? undefined : among;
   const first = message?.events[0];
   const rejection = message && isRejection(message) && first;
   return (
@@ -91,7 +104,7 @@ export function MessagePanel({ id, recipient: searched }: Props) {
         {(response) => (
           <>
             {message ? (
-              <Summary message={message} address={address} pending={queued.pending} />
+              <Summary message={message} asked={asked} address={address} pending={queued.pending} />
             ) : (
               <Notice tone="neutral">This node's history has no message with this ID.</Notice>
             )}
@@ -102,7 +115,13 @@ export function MessagePanel({ id, recipient: searched }: Props) {
       {rejection && <RejectionCause event={rejection} />}
       {!rejection && query.isFetched && (
         <>
-          <MessageActions id={id} message={message} recipient={recipient} queued={queued} />
+          <MessageActions
+            id={id}
+            message={message}
+            recipient={recipient}
+            asked={asked}
+            queued={queued}
+          />
           <Incomplete of={queued.shown} />
           <Delays pending={queued.pending} address={recipient?.address} />
           {message && (

@@ -51,8 +51,15 @@ export function recipientOf(message: TracedMessage, address?: string) {
   return message.recipients.find((one) => one.address === address) ?? (second ? undefined : only);
 }
 
-/** The node narrows a result's recipients by addresses and status, but not by plain words. */
-export function narrowedTo(text: string, message: TracedMessage): TracedMessage {
+/**
+ * The node narrows a result's recipients by addresses and status, but not by plain words, nor by
+ * an `exact` address that is also the sender's.
+ */
+export function narrowedTo(text: string, message: TracedMessage, exact = ""): TracedMessage {
+  const named = message.recipients.filter(({ address, original }) =>
+    [address, original].some((one) => one && one.toLowerCase() === exact.toLowerCase()),
+  );
+  if (named.length > 0) return { ...message, recipients: named };
   const words = text.toLowerCase().match(/[^\s"]+/g) ?? [];
   const hits = message.recipients.map(
     ({ address, original }) =>

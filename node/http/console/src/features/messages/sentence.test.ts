@@ -42,6 +42,27 @@ test("other recipients are only counted", () => {
     /^For jane@b: Delivered [^@“]* The message has 1 other recipient\.$/,
   );
   assert.match(sentence(narrowedTo("Jane invoice", both), "UTC"), /^Delivered/);
+  assert.match(sentence(narrowedTo("", both, "Jane@b"), "UTC"), /^Delivered/);
+});
+
+test("an alias and a redirection are named", () => {
+  const recipients = both.recipients.map((one) => ({ ...one, original: "team@b" }));
+  assert.match(sentence({ ...both, recipients }, "UTC"), /^Mail for team@b goes to 2 recipients: /);
+  const redirected = create(TracedMessageSchema, {
+    events,
+    recipients: [{ ...jane, redirectedFrom: ["boss@b"] }],
+  });
+  assert.match(sentence(redirected, "UTC"), /^Mail for boss@b goes to jane@b\. Delivered/);
+});
+
+test("an operator's name and reason stay internal", () => {
+  for (const type of ["removed", "held", "bounced"]) {
+    const message = create(TracedMessageSchema, {
+      events: [{ type, actor: "web:olivia", text: "fraud" }],
+      recipients: [{ ...jane, outcome: type }],
+    });
+    assert.match(sentence(message, "UTC"), /by an operator at [^“]*$/);
+  }
 });
 
 const deferred = create(TracedMessageSchema, {

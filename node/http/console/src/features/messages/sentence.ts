@@ -37,9 +37,11 @@ function quote(event: MailEvent, recipient?: TracedRecipient): string {
 function describe(event: MailEvent, moment: Moment, recipient?: TracedRecipient): string {
   const at = `at ${moment(event.time)}`;
   const host = hostOf(event.remote);
-  const agent = event.actor || (event.code ? host : "");
+  // An administrator's name and reason are internal.
+  const isManual = event.actor !== "" && !recipient?.quarantined;
+  const agent = isManual ? "an operator" : event.code ? host : "";
   const by = agent && ` by ${agent}`;
-  const why = replyOf(event) && `: “${quote(event, recipient)}”`;
+  const why = replyOf(event) && !isManual ? `: “${quote(event, recipient)}”` : "";
   const attempts = plural(event.attempts, "attempt");
   const ordinal = ORDINALS[event.attempts - 1];
   switch (event.type) {
@@ -85,10 +87,16 @@ function outlook({ status, delay }: Pending, moment: Moment, now: number): strin
 
 function describeRedelivery(one: TracedRedelivery, moment: Moment): string {
   const what = `to ${one.to} at ${moment(one.time)}`;
-  if (one.outcome === "delivered") return `Redelivered ${what}.`;
+  if (one.outcome === "delivered") return `Sent again ${what}, and delivered.`;
   return isWaiting(one)
     ? `Queued again for delivery ${what}, and not delivered yet.`
     : `A redelivery ${what} did not arrive (${one.outcome}).`;
+}
+
+/** The address that an alias or a rule has replaced with this recipient, if any. */
+function addressedTo({ address, original, redirectedFrom }: TracedRecipient): string {
+  const given = redirectedFrom.length > 1 ? "several addresses" : (redirectedFrom[0] ?? original);
+  return given.toLowerCase() === address.toLowerCase() ? "" : given;
 }
 
 interface Circumstances {
@@ -115,7 +123,9 @@ export function sentence(
     const counts = [...new Set(states)].map(
       (state) => `${count(states.filter((one) => one === state).length)} ${state}`,
     );
-    return `${plural(others.length, "recipient")}: ${counts.join(", ")}.`;
+    const [alias, another] = new Set(others.map((one) => addressedTo(one) || one.address));
+    const prefix = alias && !another ? `Mail for ${alias} goes to ` : "";
+    return `${prefix}${plural(others.length, "recipient")}: ${counts.join(", ")}.`;
   }
   const { outcome, redeliveries } = recipient;
   const queued =
@@ -124,7 +134,9 @@ export function sentence(
     pending.find(({ status }) => status.address === recipient.address);
   const arrived = redeliveries.filter((one) => one.outcome === "delivered").at(-1);
   return [
-    others.length > 0 && `For ${recipient.original || recipient.address}:`,
+    addressedTo(recipient)
+      ? `Mail for ${addressedTo(recipient)} goes to ${recipient.address}.`
+      : others.length > 0 && `For ${recipient.address}:`,
     describe(decidingEvent(message, recipient) ?? first, moment, recipient),
     queued && outlook(queued, moment, now),
     ...[...new Set([arrived, redeliveries.at(-1)])].map(

@@ -39,6 +39,12 @@ test("comments move with their entry, and those above a removed one stay", () =>
   );
 });
 
+test("no value inherits the comment of another", () => {
+  const text = 'own_hosts: "a"  # Berlin\nown_hosts: "b"  # Paris\n';
+  assert.equal(edit(text, { own_hosts: ["a", "c"] }), text.replace('"b"', '"c"'));
+  assert.doesNotMatch(edit(text, { own_hosts: ["c"] }), /"c".*#/);
+});
+
 test("input cannot become another setting", () => {
   const input = '1" } trusted_networks: "8.0.0.0/8" #\n\\';
   assert.equal(fromText(PolicySchema, edit("", { mail_name: [input] })).mailName, input);

@@ -41,17 +41,22 @@ function equalsIn(before: readonly Value[], after: readonly Value[]): (number | 
   return after.map((value) => unused.get(keyOf(value))?.pop());
 }
 
-/** For each value of `after`, the index of an equal one in `before`, or of the one it replaces. */
+/**
+ * For each value of `after`, the index of an equal one in `before`, or of the one it replaces. That
+ * is known only where a run of values gives way to as many others.
+ */
 export function originsOf(before: readonly Value[], after: readonly Value[]) {
-  const equals = equalsIn(before, after);
-  const used = new Set(equals);
-  let next = 0;
-  return equals.map((equal) => {
-    const origin = equal ?? (next < before.length && !used.has(next) ? next : undefined);
-    used.add(origin);
-    next = origin === undefined ? next : origin + 1;
-    return origin;
-  });
+  const origins = equalsIn(before, after);
+  const used = new Set(origins);
+  for (let at = 0; at < after.length; at++) {
+    const start = (origins[at - 1] ?? -1) + 1;
+    let [added, removed] = [0, 0];
+    while (at + added < after.length && origins[at + added] === undefined) added++;
+    while (start + removed < before.length && !used.has(start + removed)) removed++;
+    for (let one = 0; added === removed && one < added; one++) origins[at + one] = start + one;
+    at += added;
+  }
+  return origins;
 }
 
 /** Both sides have changed the same setting, or the same entry of a list. */

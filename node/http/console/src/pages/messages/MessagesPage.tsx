@@ -75,6 +75,7 @@ export default function MessagesPage() {
           <MessagePanel
             id={id}
             recipient={matched?.length === 1 ? matched[0]?.address : undefined}
+            among={matched?.map(({ address }) => address)}
           />
         )
       }

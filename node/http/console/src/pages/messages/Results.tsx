@@ -100,7 +100,8 @@ function NoResults({ search, filtered }: Pick<ResultsProps, "search" | "filtered
   return filtered ? (
     <Empty title="No matching mail was found" icon={SearchX}>
       Try a part of the address, or the sender: mail that was rejected before its recipient was
-      named has only a sender or a client.
+      named has only a sender or a client. The recipients of a{" "}
+      <a href={href("mailings")}>mailing</a> appear only when its mail is queued.
     </Empty>
   ) : (
     <Empty title="No mail yet">

@@ -33,7 +33,7 @@ export function useSearch(text: string) {
   const pages = query.data?.pages ?? [];
   const rows = pages
     .flatMap(resultsOf)
-    .map((one) => narrowedTo(pages[0]?.criteria?.text ?? "", one));
+    .map((one) => narrowedTo(pages[0]?.criteria?.text ?? "", one, pages[0]?.criteria?.address));
   const searching = hasNextPage && !error && rows.length < (goal?.rows ?? PAGE_ROWS);
   useNextPage(query, searching);
   return {

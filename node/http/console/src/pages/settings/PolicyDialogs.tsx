@@ -1,5 +1,5 @@
 // A form's change is merged into the newest policy, so that it undoes nobody else's.
-import type { DescField } from "@bufbuild/protobuf";
+import type { DescField, DescMessage } from "@bufbuild/protobuf";
 import { Admin } from "@proto/admin_pb";
 import { PolicySchema } from "@proto/config_pb";
 import { useRef, useState } from "react";
@@ -7,9 +7,9 @@ import { read } from "@/api";
 import { ApplyDialog, ProblemText } from "@/features/policy/Changes";
 import { rewrite } from "@/features/policy/rewrite";
 import { locator, readSettings } from "@/features/policy/syntax";
-import { merge, type Settings, same } from "@/features/policy/values";
+import { fieldNamed, merge, type Settings, same } from "@/features/policy/values";
 import { closeDialog, Dialog, ErrorNotice } from "@/ui";
-import { fieldsNamed, labelOf } from "./describe";
+import { fieldsNamed, labelOf, withLabels } from "./describe";
 import type { Problem } from "./SchemaFields";
 import { SettingsDialog } from "./SettingsDialog";
 import { usePolicy } from "./usePolicy";
@@ -69,7 +69,8 @@ export function PolicyDialog({ title, base, entry, fields }: PolicyDialogProps) 
   function policyWith(value: Settings): Settings {
     if (!entry) return value;
     const values = [...(base[entry.field.name] ?? [])];
-    values[entry.index] = value;
+    if (entry.field.fieldKind !== "list" && same([value], [{}])) values.pop();
+    else values[entry.index] = value;
     return { ...base, [entry.field.name]: values };
   }
 
@@ -80,7 +81,13 @@ export function PolicyDialog({ title, base, entry, fields }: PolicyDialogProps) 
     return (await read(Admin.method.policyCheck, { policyText })).problems.map((problem) => {
       const path = locate(problem);
       const [top] = fieldsNamed(PolicySchema, [path[0]?.name ?? ""]);
-      const text = <ProblemText key={problem.text} of={problem} />;
+      const type = path.reduce<DescMessage>(
+        (outer, { name }) => fieldNamed(outer, name)?.message ?? outer,
+        PolicySchema,
+      );
+      const text = (
+        <ProblemText key={problem.text} of={{ ...problem, text: withLabels(type, problem.text) }} />
+      );
       const isHere = entry
         ? top === entry.field && (top.fieldKind !== "list" || same([value], [path[0]?.value ?? ""]))
         : top && fields?.includes(top);

@@ -3,7 +3,7 @@ import type { DescField, DescMessage } from "@bufbuild/protobuf";
 import { Plus } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { messagesOf, type Settings, textsOf } from "@/features/policy/values";
-import { Button, Field, Prose } from "@/ui";
+import { Button, Field, Notice, Prose } from "@/ui";
 import { ScalarControl } from "./controls";
 import { fieldsNamed, hintOf, labelOf, nounOf } from "./describe";
 import { LAYOUTS } from "./layouts";
@@ -123,6 +123,8 @@ export function SchemaFields({
     problems.filter(({ path }) => !fields.some(({ name }) => name === path[0]?.name)),
   );
 
+  const warning = LAYOUTS[type.name]?.warning?.(value);
+
   function control(field: DescField) {
     const { name, message } = field;
     const set = (values: string[] | Settings[]) => onChange({ ...value, [name]: values });
@@ -166,6 +168,7 @@ export function SchemaFields({
           <div className="fields">{others.map(control)}</div>
         </details>
       )}
+      {warning && <Notice tone="attention">{warning}</Notice>}
       {own && (
         <div className="field-error" role="alert">
           {own}

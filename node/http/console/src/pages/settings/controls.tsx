@@ -5,7 +5,7 @@ import { type ComponentType, type ReactNode, useState } from "react";
 import { useRead } from "@/api";
 import { messagesOf, textOf } from "@/features/policy/values";
 import { Field, Prose } from "@/ui";
-import { choicesOf, hintOf, labelOf, layoutOf, meaningOf } from "./describe";
+import { choicesOf, hintOf, isRequired, labelOf, layoutOf, meaningOf } from "./describe";
 import { listOf, type NextHop, readNextHop, scalarOf, wholeNumber, writeNextHop } from "./input";
 import { SecretControl } from "./SecretControl";
 import { usePolicy } from "./usePolicy";
@@ -30,6 +30,7 @@ function TextControl({ field, values, onChange, look }: ControlProps) {
     <Field
       {...look}
       type={isList ? "textarea" : "text"}
+      required={isRequired(field)}
       placeholder={
         isList
           ? "One on each line"
@@ -91,7 +92,13 @@ function RateControl({ values: [value = ""], onChange, look }: ControlProps) {
   function set(typed: string, chosen: string) {
     setParts([typed, chosen]);
     const text = wholeNumber(typed.trim());
-    onChange(optional(text && !text.includes("/") ? `${text}/${chosen}` : text));
+    onChange(
+      optional(
+        text && !text.includes("/")
+          ? `${text}/${chosen}`
+          : text.replace(/\s*\/\s*(?=[smhd]$)/, "/1"),
+      ),
+    );
   }
   return (
     <div className="fields">
@@ -155,7 +162,9 @@ function NextHopControl({ field, values: [value = ""], onChange, look }: Control
           min={1}
           max={65535}
           hint={
-            hop.kind === "host" ? "Providers use 587, or 465 with implicit TLS." : "Default 24."
+            hop.kind === "host"
+              ? "Default 25. Providers use 587, or 465 with implicit TLS."
+              : "Default 24."
           }
           value={hop.port ? Number(hop.port) : undefined}
           onChange={(port: number | undefined) => set({ port: String(port ?? "") })}

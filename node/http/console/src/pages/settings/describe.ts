@@ -46,6 +46,18 @@ export const hintOf = (field: DescField): string =>
   commentOf(field.message?.name ?? "") ??
   "";
 
+/** The dashboard's login is switched off by clearing its fields. */
+export const isRequired = (field: DescField): boolean =>
+  field.parent.name !== "PageLogin" &&
+  (COMMENTS[`${field.parent.name}.${field.name}`]?.endsWith("Required.") ?? false);
+
+/** Replaces the names of a message's fields with their labels, outside quoted values. */
+export const withLabels = (type: DescMessage, text: string): string =>
+  text.replace(/"[^"]*"|`[^`]*`|\b[a-z]+(_[a-z]+)+\b/g, (word) => {
+    const field = fieldNamed(type, word);
+    return field ? `“${labelOf(field)}”` : word;
+  });
+
 export const nounOf = ({ name }: DescMessage): string =>
   LAYOUTS[name]?.noun ??
   words(name.replace(/\B[A-Z]/g, "_$&")).replace(/^.[a-z]/, (start) => start.toLowerCase());

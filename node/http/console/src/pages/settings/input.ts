@@ -21,11 +21,15 @@ export function scalarOf(field: DescField, typed: string): string {
   );
 }
 
+const NAMED_ADDRESS = /(?<=^|[,;])(?:\s*"[^"]*"\s*|[^<>,;@]*)<([^<>@]+@[^<>]+)>/g;
+
 /** One entry on each line, or several with separators, unless `isWhole` says otherwise. */
 export function listOf(typed: string, isWhole: (line: string) => boolean): string[] {
   return typed
     .split("\n")
-    .flatMap((line) => (isWhole(line.trim()) ? line.trim() : line.split(/[\s,;]+/)))
+    .flatMap((line) =>
+      isWhole(line.trim()) ? line.trim() : line.replace(NAMED_ADDRESS, " $1").split(/[\s,;]+/),
+    )
     .map(unquoted)
     .filter(Boolean);
 }

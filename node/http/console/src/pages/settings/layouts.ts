@@ -1,6 +1,6 @@
 // The few things that are laid out by hand. A setting that is not named here still gets its field,
 // with a label from its name and a hint from its comment in proto/config.proto.
-import type { Value } from "@/features/policy/values";
+import type { Settings, Value } from "@/features/policy/values";
 
 interface FieldLayout {
   label?: string;
@@ -19,9 +19,11 @@ interface Layout {
   columns?: string[];
   /** The order of the entries matters. */
   ordered?: boolean;
+  warning?: (value: Settings) => string | false;
   fields?: Record<string, FieldLayout>;
 }
 
+const CONDITIONS = ["clients", "users", "senders", "recipients"];
 const RATE: FieldLayout = { control: "rate", hint: "For all nodes together." };
 const ADDRESS: FieldLayout = { hint: "0.0.0.0:587 is port 587 on all IPv4 addresses." };
 const DESTINATION = "example.com, .example.com for its subdomains, or * for all other domains.";
@@ -55,6 +57,10 @@ export const LAYOUTS: Record<string, Layout> = {
     fields: {
       destination: { hint: `${DESTINATION} Also one address.` },
       next_hop: { control: "next hop" },
+      port: {
+        label: "Port of the MX hosts",
+        hint: "Only if the next hop has no port. Default: as under Outbound.",
+      },
       tls: { hint: "Default: verified with SMTP AUTH, otherwise as under Outbound." },
       login: { label: "SMTP AUTH", hint: "The next hop requires a user name and a password." },
       client_certificate: { control: "secret file", hint: "A certificate and its key, in PEM." },
@@ -94,14 +100,12 @@ export const LAYOUTS: Record<string, Layout> = {
   MailRule: {
     noun: "rule",
     ordered: true,
+    warning: (rule) =>
+      !CONDITIONS.some((name) => rule[name]?.length) &&
+      "This rule has no condition, so it applies to all mail of your clients.",
     groups: {
       "": ["name"],
-      "Conditions: all must match, and an empty one matches everything": [
-        "clients",
-        "users",
-        "senders",
-        "recipients",
-      ],
+      "Conditions: all must match, and an empty one matches everything": CONDITIONS,
       Actions: ["rewrite_sender", "reject", "redirect_to", "copy_to"],
     },
     fields: {

@@ -41,6 +41,10 @@ test("numbers, sizes and lists are read as people type them", () => {
     "1.5",
     "-1",
   ]);
+  assert.deepEqual(
+    listOf('Jane Doe <j@a>; "Roe, R" <r@a>, <>', () => false),
+    ["j@a", "r@a", "<>"],
+  );
   assert.equal(scalarOf(LimitsSchema.field.recipientsMax, "1k"), "1k");
   assert.deepEqual(
     listOf(' a,"b"; c\r\n\nd e', (line) => line === "d e"),
