@@ -5,7 +5,7 @@ PROGRAMS = [
     "//ops/cli:holdfast",
 ]
 
-def holdfast_e2e_test(name, quick = False, heavy = False, soak = False, sanitized = False, script = None, args = [], data = [], programs = PROGRAMS):
+def holdfast_e2e_test(name, quick = False, heavy = False, soak = False, sanitized = False, script = None, args = [], data = [], programs = PROGRAMS, timeout = "long"):
     """A Python script that reports its cases with ops/lib/cases.py. Six such tests run at a time.
 
     Args:
@@ -18,12 +18,13 @@ def holdfast_e2e_test(name, quick = False, heavy = False, soak = False, sanitize
       args: arguments of the script.
       data: what it needs besides `programs`, the libraries and the Python files of its package.
       programs: the programs under test.
+      timeout: Bazel's; "long" is 15 minutes.
     """
     flags = {"quick": quick, "heavy": heavy, "soak": soak, "sanitized": sanitized}
     native.sh_test(
         name = name,
         size = "medium",
-        timeout = "long",
+        timeout = timeout,
         srcs = ["//ops/lib:run_python.sh"],
         args = [script or "%s/%s.py" % (native.package_name(), name[:-len("_test")])] + args,
         data = native.glob(["*.py"]) + programs + data + ["//tests/e2e/lib"],

@@ -265,8 +265,9 @@ export const dialogs = {
     await user.open("queue?destination=bakery.example");
     await user.sees(/^(Delayed|Deferred)$/, user.row("jane+late@"));
     await user.click("jane+late@bakery.example");
+    // A node that has restarted since the outage began is not in backoff yet.
     await user.sees(
-      /is not taking mail at the moment\. The \w+ attempt is (not before|made as soon)/,
+      /(not taking mail at the moment|refused”)\. The \w+ attempt is (not before|due at|made)/,
     );
     await user.picture("mail for a primary that is down");
     await cluster.cli("queue", "remove", id, "--purge", "--reason", "end of the story");

@@ -71,7 +71,7 @@ interface RemedyButtonProps {
   /** What a dialog's title calls the target. */
   subject?: string;
   /** Shows nothing for a remedy of another kind. */
-  only?: "dialog" | "command";
+  only?: "dialog";
 }
 
 /** The dialog or the link that does what `remedy` does; if the console has neither, the command. */
@@ -80,7 +80,7 @@ export function RemedyButton({ remedy, subject, only }: RemedyButtonProps) {
   const mayOpen = useMayOpen();
   if (!remedy?.verb) return null;
   const button = dialogButton(remedy, subject);
-  if (button) return session && only !== "command" && button;
+  if (button) return session && button;
   const view = viewOf(remedy);
   if (!view)
     return only !== "dialog" && <Copyable label="Copy the command">{commandOf(remedy)}</Copyable>;

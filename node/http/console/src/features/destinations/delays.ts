@@ -3,6 +3,12 @@ import { type Delay, Delay_Kind as Kind } from "@proto/admin_pb";
 export const isPause = (delay?: Delay) =>
   delay?.kind === Kind.PAUSE || delay?.kind === Kind.MAILING_PAUSE;
 
+/** A limit delays only mail that is due. An idle node reports one when it has no share of it. */
+export const forMail = (delay: Delay | undefined, isDue: boolean) =>
+  isDue || (delay?.kind !== Kind.CONNECTION_LIMIT && delay?.kind !== Kind.RATE_LIMIT)
+    ? delay
+    : undefined;
+
 const CAUSES: Partial<Record<Kind, string>> = {
   [Kind.PAUSE]: "Delivery is paused",
   [Kind.MAILING_PAUSE]: "Its mailing is paused",

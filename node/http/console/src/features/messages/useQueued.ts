@@ -1,7 +1,9 @@
 import { Admin, type Delay, type RecipientStatus } from "@proto/admin_pb";
 import { Explain } from "@proto/explain_pb";
 import { useRead } from "@/api";
+import { forMail } from "@/features/destinations/delays";
 import { WHY_EVERY_MS } from "@/features/queue/useDelays";
+import { toMs } from "@/lib";
 
 /** A recipient that is still queued. */
 export interface Pending {
@@ -25,7 +27,10 @@ export function useQueued(queueId: string, enabled: boolean) {
   }
   const pending: Pending[] = (shown?.recipients ?? [])
     .filter(({ outcome }) => outcome === "open" || outcome === "in doubt")
-    .map((status) => ({ status, delay: delayAt(status.destination) }));
+    .map((status) => ({
+      status,
+      delay: forMail(delayAt(status.destination), toMs(status.nextAttempt ?? 0) <= Date.now()),
+    }));
   return { entry, pending, shown };
 }
 

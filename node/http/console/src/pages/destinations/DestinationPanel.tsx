@@ -1,3 +1,4 @@
+import { Delay_Kind } from "@proto/admin_pb";
 import { Debug } from "@proto/debug_pb";
 import { Explain } from "@proto/explain_pb";
 import type { DestinationLook } from "@proto/overview_pb";
@@ -6,7 +7,7 @@ import { Plug, Radio, Settings } from "lucide-react";
 import { read, useRead } from "@/api";
 import { DelayNotice } from "@/features/destinations/DelayNotice";
 import { lastHour, useDestinations } from "@/features/destinations/Domains";
-import { isPause } from "@/features/destinations/delays";
+import { forMail, isPause } from "@/features/destinations/delays";
 import { PauseButton, ResumeButton } from "@/features/destinations/pauses";
 import { ReplyAdvice } from "@/features/destinations/ReplyAdvice";
 import { QueueButton } from "@/features/queue/QueueButton";
@@ -101,7 +102,11 @@ export function DestinationPanel({ destination }: { destination: string }) {
     { recipient: destination },
     { every: EXPLAIN_EVERY_MS },
   );
-  const delay = route.error ? undefined : route.data?.delay;
+  const isDue =
+    route.data?.delay?.kind === Delay_Kind.RATE_LIMIT
+      ? look?.waiting
+      : route.data?.limits.some(({ running }) => running > 0);
+  const delay = route.error ? undefined : forMail(route.data?.delay, Boolean(isDue));
   const paused = isPause(delay) || Boolean(look?.pausedUntil);
   const { routeTest } = Routes.method;
   return (
