@@ -12,6 +12,7 @@
 #include "base/random.h"
 #include "node/admin/core/peer_findings.h"
 #include "node/common/guarded_clock.h"
+#include "node/common/member_settings.h"
 #include "node/config/listen_check.h"
 #include "node/config/process.h"
 #include "node/config/seed_policy.h"
@@ -350,6 +351,9 @@ peer_call::Beat Node::Impl::MakeBeat() {
   beat.set_admin_port(admin_port());
   node_.domains->acme().AddToBeat(&beat);
   *beat.mutable_ports() = PortsOf(settings_);
+  if (state_.level.agreed() < kMemberSettingsLevel) {
+    for (peer_call::Port& port : *beat.mutable_ports()->mutable_all()) port.clear_implicit_tls();
+  }
   if (state_.level.Has(Feature::kNodeFactsInHeartbeats) && !settings_.store_only) {
     node_.domains->AddToBeat(&beat);
   }
