@@ -51,13 +51,6 @@ export const dialogs = {
     await overviewSays("2 of 6 done");
     await root.submit("Add sending domain", { Domain: "first.example" });
     await overviewSays("The key of first.example signs once");
-    await root.click("Set address");
-    await root.click(/^Edit( Postmaster.*)?$/i);
-    await root.scope.getByRole("textbox").first().fill("it@first.example");
-    await root.click("Review changes");
-    await root.click("Apply");
-    await root.page.locator("dialog[open]").waitFor({ state: "hidden" });
-    await overviewSays("Reports of problems go to it@first.example.");
     // Somebody else creates the first policy while this change is on its way.
     await root.page.route(
       "**/PolicyApply",
@@ -68,7 +61,7 @@ export const dialogs = {
       },
       { times: 1 },
     );
-    await root.open("settings?field=postmaster_address");
+    await root.click("Set address");
     await root.click("Edit Postmaster address");
     await root.fill("Postmaster address", "it@first.example");
     await root.click("Review changes");
@@ -79,6 +72,7 @@ export const dialogs = {
     await root.click("Apply");
     await root.sees("Version 2 is in force");
     await overviewSays("Mail leaves through smtp.provider.example.");
+    await root.sees("Reports of problems go to it@first.example.");
     await root.sees("4 of 6 done");
     await node.send({ to: "jane@inbox.example" });
     await root.sees("5 of 6 done");

@@ -310,7 +310,7 @@ export const dialogs = {
     await user.sees("Nothing was queued.");
     await user.sees("This mail was redelivered before.");
     const desk = await user.another();
-    await desk.logIn("hugo", await cluster.addAccount("hugo", "helpdesk"));
+    await desk.logIn("hedda", await cluster.addAccount("hedda", "helpdesk"));
     const again = await callApi(desk, "Kept/RedeliverBegin", { selection: { queue_ids: [id] } });
     assert.equal(again.code, "permission_denied");
   },

@@ -8,6 +8,7 @@ import { type Member, type PortPlan, type PortStep, reportOf } from "./portPlan"
 
 const { memberList, memberSet } = Members.method;
 const POLL_MS = 500;
+const HEALTH_SECONDS = 10;
 const CHECK_SECONDS = 20;
 const RESTART_SECONDS = 180;
 const LOCK_SECONDS = 20;
@@ -62,7 +63,7 @@ export async function requestCheck(settings: MemberSettings[]): Promise<bigint> 
 /** Throws why a node cannot make its change. */
 export async function checkPorts({ steps }: PortPlan): Promise<void> {
   if (steps.length === 0) return;
-  await until(0, nodeOutOfService);
+  await until(HEALTH_SECONDS, nodeOutOfService);
   const revision = await requestCheck(steps.map(({ after }) => after));
   for (const step of steps) {
     const report = await awaitReport(
