@@ -31,7 +31,7 @@ constexpr std::string_view kFollowLink = "follow the link in the reply";
 
 constexpr Note kTlsPolicyNote = {
     "",
-    "delivery is retried; contact their postmaster. tls_exceptions in the policy allows delivery "
+    "delivery is retried; contact their postmaster. `tls_exceptions` in the policy allows delivery "
     "until a date that you choose",
 };
 constexpr Note kGoogleRate = {
@@ -263,7 +263,7 @@ constexpr Note kOwnListNote = {
 };
 constexpr Note kNoPasswords = {
     "the provider accepts no passwords",
-    "use oauth in the route's login instead of a password",
+    "use `oauth` in the route's login instead of a password",
 };
 
 // The row suggests its cause, but the reply does not state it.
