@@ -210,7 +210,8 @@ class BehindNat(Job):
         return "with private peer addresses"
 
     def each_change_is_one_edit(self) -> None:
-        self.workstation("holdfast context use prod && holdfast export > cluster.textproto && echo 'a password' > password")
+        self.workstation("holdfast context use prod && holdfast export > cluster.textproto textproto && echotextproto && echo "
+                         "echo 'a password' > password")
         self.site.rename("relay3.example.com", "mx3.example.com")
         for edit, options in (
                 ('/^policy {/a trusted_networks: "10.1.0.0/16"', ""),
