@@ -86,7 +86,7 @@ MEASUREMENTS = {
                                                         "has a mistyped domain"),
                                       ("uncompressed", "also nodes that do not compress bodies")),
                             rows=("one", "three", "mailing", "peer-tls", "one-uncompressed", "three-uncompressed",
-                                  "postfix")),
+                                  "postfix"), release=True),
     "backlog": Measurement(bench_backlog, "rate and CPU time of draining a deep queue, beside Postfix and a release",
                            {"queued": 100_000, "domains": 500, "bytes": 4096, "sessions": 50, "connections-out": 50,
                             "runs": 3},
