@@ -210,7 +210,7 @@ class BehindNat(Job):
         return "with private peer addresses"
 
     def each_change_is_one_edit(self) -> None:
-        self.workstation("holdfast context use prod && holdfast export > cluster.textproto textproto && echotextproto && echo "
+        self.workstation("holdfast context use prod && holdfast export > cluster.textproto && "
                          "echo 'a password' > password")
         self.site.rename("relay3.example.com", "mx3.example.com")
         for edit, options in (
