@@ -1,6 +1,6 @@
 import { Secrets } from "@proto/secrets_pb";
 import { createContext, use, useEffect, useId, useState } from "react";
-import { change, read, useRead } from "@/api";
+import { change, OutcomeUnknown, read, useRead } from "@/api";
 import { ErrorText, Field } from "@/ui";
 import type { ControlProps } from "./controls";
 import { layoutOf } from "./describe";
@@ -30,6 +30,7 @@ export function SecretControl({ field, values: [name = ""], onChange, look }: Co
         setValue(undefined);
         return true;
       } catch (refusal) {
+        if (refusal instanceof OutcomeUnknown) throw refusal;
         setError(refusal);
         return false;
       }

@@ -2,7 +2,7 @@
 import { Admin, NodeState } from "@proto/admin_pb";
 import { Maintenance } from "@proto/maintenance_pb";
 import { type MemberReport, type MemberSettings, Members } from "@proto/members_pb";
-import { change, errorText, read } from "@/api";
+import { change, errorText, OutcomeUnknown, read } from "@/api";
 import type { Task } from "@/ui";
 import { type Member, type PortPlan, type PortStep, reportOf } from "./portPlan";
 
@@ -87,7 +87,14 @@ async function restartWith(step: PortStep, token: string, reason: string): Promi
     if (report?.error) throw new Error(`${hostname}: ${report.error}`);
   } catch (error) {
     // Otherwise the node could restart with it later, when nobody watches.
-    await change(memberSet, { settings: [{ ...before, revision: after.revision + 1n }], reason });
+    await change(memberSet, {
+      settings: [{ ...before, revision: after.revision + 1n }],
+      reason,
+    }).catch(() => {
+      throw new OutcomeUnknown(
+        `${errorText(error)} The change of ${hostname} may still take effect.`,
+      );
+    });
     throw error;
   }
 }
