@@ -23,6 +23,7 @@ import bench_idle
 import bench_latency
 import bench_links
 import bench_mailing
+import bench_pair
 import bench_priority
 import bench_profile
 import bench_queue
@@ -192,6 +193,9 @@ def make_parser() -> argparse.ArgumentParser:
             one.add_argument("--release", action=argparse.BooleanOptionalAction, default=measurement.release,
                              help=f"also run each row with release {bench_rows.RELEASE}, which is built on first use, "
                                   f"and compare CPU time ({'on' if measurement.release else 'off'})")
+            one.add_argument("--at-once", action="store_true",
+                             help="run each row and the release's at the same time, without Postfix: "
+                                  "the reliable way to compare CPU time")
     return parser
 
 
@@ -199,8 +203,11 @@ def run(name: str, options: argparse.Namespace) -> int:
     measurement = MEASUREMENTS[name]
     try:
         # netns.enter() restarts this script after the build, where it cannot reach the Bazel server.
-        if not os.environ.get("HOLDFAST_BIN") and not netns.inside():
+        if not os.environ.get("HOLDFAST_BIN") and not netns.inside() and not bench_pair.side():
             subprocess.run([BAZEL, "build", "--config=opt", *measurement.targets], cwd=harness.ROOT, check=True)
+        if measurement.rows and options.at_once and not bench_pair.side():
+            released.programs(bench_rows.RELEASE)
+            return bench_pair.run(sys.argv)
         return int(measurement.module.run(options, machine()))
     except (cases.CaseFailed, released.NotThere, FileNotFoundError, subprocess.SubprocessError) as error:
         print(f"bench: {error}", file=sys.stderr)

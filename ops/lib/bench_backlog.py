@@ -20,6 +20,7 @@ import tempfile
 import time
 
 import bench_mailing
+import bench_pair
 import bench_rows
 import cases
 import cpu
@@ -163,6 +164,7 @@ def measure(row: Row[Relay], options: argparse.Namespace) -> tuple[Drain, perf.S
             mail_run.offer(relay, mail_run.Mail(options.queued, options.bytes, options.sessions), load,
                            "--domain-file", str(domain_file), "--answer-timeout", "10m")
         wait_idle(relay)
+        bench_pair.exchange()
         profiled = (options.profile or options.stacks) and isinstance(relay, Nodes) and not row.of_release
         with holdfast_bench.Sink("--listen", f"127.0.0.1:{port}") as sink:
             profile = perf.Symbols(relay.pids(), options.stacks) if profiled else None

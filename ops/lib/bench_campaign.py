@@ -24,6 +24,7 @@ import tempfile
 import time
 from collections.abc import Iterator
 
+import bench_pair
 import bench_profile
 import bench_rows
 import campaign_workload
@@ -101,9 +102,11 @@ class Campaign:
                        check=True, capture_output=True)
 
     def _sink(self, reject_percent: int = 0) -> holdfast_bench.Sink:
+        # Its one thread stands for all receivers. If it got too little CPU time, the nodes would probe them for stalls.
+        enter = (*self._receivers.enter, "nice", "-n", "-10")
         return holdfast_bench.Sink("--listen", "0.0.0.0:25", "--certificate", str(self._folder / "mx.pem"), "--latency",
                                    "20", "--delay", "30", "--connections-max", "10000",
-                                   "--reject-percent", str(reject_percent), enter=self._receivers.enter)
+                                   "--reject-percent", str(reject_percent), enter=enter)
 
     def _submit(self, candidate: Row[Relay], relay: Relay, record: pathlib.Path) -> None:
         if candidate.name == bench_rows.MAILING and isinstance(relay, Nodes):
@@ -132,6 +135,7 @@ class Campaign:
         count = self._mail.messages
         with candidate.make() as relay:
             self._warm_up(relay)
+            bench_pair.exchange()
             with self._sink(self._bad_percent) as sink:
                 load = sink.directory / "load.txt"
                 sent, written = relay.peer_bytes(), proc_numbers(relay.pids(), "io", "write_bytes")

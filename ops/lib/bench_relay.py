@@ -15,6 +15,7 @@ import dataclasses
 import statistics
 import sys
 
+import bench_pair
 import bench_rows
 import holdfast_bench
 import postfix
@@ -61,6 +62,7 @@ def run_all(options: argparse.Namespace, mail: Mail) -> dict[str, list[Passed]]:
         for row in candidates(options):
             with holdfast_bench.Sink() as sink, row.make(sink.port) as relay:
                 warm_up(relay, sink, mail)
+                bench_pair.exchange()
                 passed = deliver(relay, sink, mail)
             results.setdefault(row.title, []).append(passed)
             print(f"run {number + 1}  {row.title:{WIDTH}}  accept {passed.accept_rate:7.0f}/s   "

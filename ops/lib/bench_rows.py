@@ -6,6 +6,7 @@ import statistics
 from collections.abc import Callable
 from typing import Generic, TypeVar
 
+import bench_pair
 import cases
 import postfix
 import relays
@@ -43,11 +44,14 @@ def select(rows: list[Row[AnyRelay]], options: argparse.Namespace) -> list[Row[A
     names = [row.name for row in rows]
     for name in options.only:
         cases.expect(name in names, f"--only {name}: with these options, the rows are {', '.join(names)}")
+    side = bench_pair.side()
+    with_release = side == bench_pair.RELEASE if side else options.release
     chosen = []
     for row in rows:
-        if row.name in (options.only or names) and not (row.name == POSTFIX and options.no_postfix):
-            chosen.append(row)
-            if options.release and row.name != POSTFIX:
+        if row.name in (options.only or names) and not (row.name == POSTFIX and (options.no_postfix or side)):
+            if side != bench_pair.RELEASE:
+                chosen.append(row)
+            if with_release and row.name != POSTFIX:
                 chosen.append(dataclasses.replace(row, title=release_title(row.title), of_release=True))
     cases.expect(chosen, "the options leave no row to measure")
     return chosen
@@ -86,7 +90,9 @@ def ratio_text(runs: list[Threads], release_runs: list[Threads]) -> str:
 
 def print_release_ratios(runs: dict[str, list[Threads]]) -> None:
     """`runs`: by the row's title."""
-    for title in runs:
+    titles = list(runs)
+    runs = runs | (bench_pair.exchange(runs) or {})
+    for title in titles:
         if release_title(title) in runs:
             print(f"CPU time against {RELEASE}, {title}: {ratio_text(runs[title], runs[release_title(title)])}",
                   flush=True)

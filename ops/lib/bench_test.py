@@ -9,6 +9,7 @@ from unittest import mock
 import bench
 import bench_backlog
 import bench_campaign
+import bench_pair
 import bench_relay
 import bench_rows
 import cases
@@ -42,6 +43,17 @@ def expect_failure(text, function, *arguments):
         cases.expect(text in str(error), f"{text!r} is not in: {error}")
     else:
         raise cases.CaseFailed(f"no failure with {text!r}")
+
+
+def a_pair_exchanges_values_and_ends_together():
+    start = "import bench_pair as p; "
+    both = "assert {p.exchange(p.side()), p.side()} == {p.TREE, p.RELEASE}"
+    with mock.patch.dict(os.environ, PYTHONPATH=str(pathlib.Path(bench_pair.__file__).parent)):
+        cases.expect_equal(bench_pair.run(["-c", start + both]), 0, "both get the other's value")
+        cases.expect_equal(bench_pair.run(["-c", start + "p.side() == p.TREE or p.exchange()"]), 1, "one ends early")
+    for side, title in {bench_pair.TREE: "one node", bench_pair.RELEASE: bench_rows.release_title("one node")}.items():
+        with mock.patch("bench_pair.side", return_value=side):
+            cases.expect_equal([row.title for row in rows_of("relay --nodes 1 --at-once")], [title], side)
 
 
 def options_select_rows():
@@ -89,5 +101,6 @@ def an_ended_process_counts_only_its_last_time():
 
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(case.__name__.replace("_", " "), case) for case in (
+        a_pair_exchanges_values_and_ends_together,
         builds_only_outside_the_namespace, options_select_rows, only_the_release_row_runs_its_programs,
         ratios_are_of_medians, a_backlog_must_arrive_exactly_once, an_ended_process_counts_only_its_last_time)]))
