@@ -120,18 +120,38 @@ def failed_logins(sample):
     expect_equal(wait_until(wrong_key_is_listed, SECONDS, "the API key", 1)[0]["command"], "API-KEY", "the mechanism")
 
 
+def damage(node, text):
+    journal = max((node.data / "history").glob("*.journal"))
+    with journal.open("r+b") as file:
+        file.seek(file.read().index(text))
+        file.write(b"X")
+    return journal
+
+
 def damaged_file(sample):
     one, two, _ = sample.nodes
     damaged = offer(one, f"paul@{DOMAIN}", "Subject: Lease first")
     expect_equal(ids(two, "subject:lease"), [damaged], "before the damage")
     intact = offer(one, f"paul@{DOMAIN}", "Subject: Lease second")
-    journal = max((two.data / "history").glob("*.journal"))
-    with journal.open("r+b") as file:
-        file.seek(file.read().index(b"Lease first"))
-        file.write(b"X")
+    journal = damage(two, b"Lease first")
     run = two.cli("trace", "subject:lease")
     expect(intact in run.stdout and f"{journal.name} is damaged" in run.stderr, run.stdout + run.stderr)
     expect_equal(ids(one, "subject:lease"), [intact, damaged], "on another node")
+
+
+def truncated_journal():
+    options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{harness.free_port()}"}, retry_waits=("1h",), expiry="1d")
+    with harness.Node(options) as node:
+        node.start()
+        with smtplib.SMTP("127.0.0.1", node.smtp_port, "client.example", SECONDS) as client:
+            client.sendmail("pat@partner.example", "smithers@far.example", "Subject: Hello\n\nThe text\n")
+        before = node.cli_json("trace", "to:smith")
+        expect_equal((len(before["messages"]), before["missing"]), (1, []), "before the damage")
+        node.terminate()
+        damage(node, b"smithers")
+        node.start()
+        after = node.cli("trace", "to:smith")
+        expect("history is incomplete" in after.stderr, after.stdout + after.stderr)
 
 
 def main():
@@ -142,6 +162,7 @@ def main():
         counter.run("rejections of all nodes are listed with their replies", rejected_anywhere, sample)
         counter.run("failed logins are listed, and a dead node is named", failed_logins, sample)
         counter.run("a damaged history file gives a warning and the other results", damaged_file, sample)
+    counter.run("a single node that has truncated a damaged journal reports the gap", truncated_journal)
     return counter.finish()
 
 
