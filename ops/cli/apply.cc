@@ -124,7 +124,7 @@ class ApplyRun {
     if (!arguments_.dry_run && !session_.Check(lease.Acquire().status())) return false;
     admin::PolicyDiffResponse diff;
     // The members are read again, because the previous holder of the lock may have changed them.
-    if (!ReadClusterObjects(session_, &state) ||
+    if (!AwaitReports(file, state) || !ReadClusterObjects(session_, &state) ||
         !ReadMembers(session_, &state.cluster, &state.members) || !ComparePolicy(file, &diff))
       return false;
     ApplyPlan plan = PlanApply(file, state, diff, arguments_.options);
@@ -142,6 +142,13 @@ class ApplyRun {
       Record(step.place.text, step.change);
     }
     return ChangeMembers(members, lease);
+  }
+
+  bool AwaitReports(const ClusterFile& file, const ClusterState& state) {
+    const MemberPlan plan =
+        PlanMemberSettings(file, state, arguments_.adopt, arguments_.options.force);
+    return arguments_.dry_run || plan.unreported.empty() || !plan.problems.empty() ||
+           session_.Check(AwaitMemberReports(session_));
   }
 
   bool StopAt(node::ConfigProblem place) {

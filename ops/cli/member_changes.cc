@@ -94,6 +94,22 @@ void CheckPeerAddressesDiffer(const ClusterState& state, MemberPlan& plan) {
   }
 }
 
+absl::Status AwaitMemberReports(Session& session) {
+  admin::MemberSetRequest request;  // Without TLS, nodes report only once there is such a record.
+  request.set_check_only(true);
+  request.set_services("");
+  HOLDFAST_RETURN_IF_ERROR(SetMembers(session, request));
+  ClusterState state;
+  return AwaitMembers(session, kMemberCheckSeconds, state, [&state]() -> std::string {
+    for (const admin::ClusterNode& one : state.cluster.nodes()) {
+      if (one.state() != admin::SILENT &&
+          node::ReportOfMember(state.members, one.node_id()).node_id() == 0)
+        return MemberHostname(one) + " has not reported its services";
+    }
+    return "";
+  });
+}
+
 absl::Status CheckMemberPlan(Session& session, const MemberPlan& plan) {
   if (plan.steps.empty()) return absl::OkStatus();
   if (std::ranges::any_of(plan.steps, &MemberStep::restarts)) {

@@ -27,4 +27,7 @@ absl::Status CheckMemberPlan(Session& session, const MemberPlan& plan);
 absl::Status ChangeMember(Session& session, const MemberStep& step, const RestartLease& lease,
                           const std::string& reason);
 
+// Waits until all running nodes have reported their services, which a new one may not have yet.
+absl::Status AwaitMemberReports(Session& session);
+
 }  // namespace holdfast::cli
