@@ -271,11 +271,16 @@ void AdminServices::AddAccounts() {
       MakeAccountService({node_.env(), *node_.records, node_.room, addresses, requires_totp}));
 }
 
-void AdminServices::AddBackups() {
+void AdminServices::AddBackups(const MaintenanceParts& maintenance) {
   const BackupServiceParts parts{
-      node_.env(),       *node_.cluster,           node_.relay->control(),
-      node_.secret_keys, FreshRowsOf(node_.env()), node_.relay->tables(),
-      *node_.records};
+      node_.env(),
+      *node_.cluster,
+      node_.relay->control(),
+      node_.secret_keys,
+      FreshRowsOf(node_.env()),
+      node_.relay->tables(),
+      *node_.records,
+      [maintenance] { return ListMembers(maintenance).SerializeAsString(); }};
   services_.push_back(MakeBackupService(parts));
   nightly_backup_ = node_.shutdown.Make<NightlyBackup>(
       StopPhase::kJobs, NightlyBackup::Parts{settings_, [this] { return state_.policy.known(); },
@@ -295,7 +300,6 @@ void AdminServices::AddServices() {
                        [this] { return node_.LacksPort(peer_call::Port::SUBMISSION); }}));
   services_.push_back(MakeBlockService({state_.records, node_.logins.guard(), clock_}));
   AddAccounts();
-  AddBackups();
   questions_context_ =
       node_.shutdown.Make<ThreadContext>(StopPhase::kAdmin, "hf-questions", kQuestionsMax);
   AddDiagnosticServices({node_.env(), *queue_, *node_.relay, *node_.host, *node_.store, node_.room,
@@ -327,6 +331,7 @@ void AdminServices::AddServices() {
                                      *maintain_context_};
   services_.push_back(MakeMaintenanceService(maintenance));
   services_.push_back(MakeMemberService(maintenance, node_.domains->checks()));
+  AddBackups(maintenance);
 }
 
 CallAuthorizer AdminServices::MakeAuthorizer() const {

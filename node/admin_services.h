@@ -30,6 +30,8 @@
 
 namespace holdfast::node {
 
+struct MaintenanceParts;
+
 class AdminServices {
  public:
   explicit AdminServices(NodeComponents& node) : node_(node) {}
@@ -62,7 +64,7 @@ class AdminServices {
   void AddMetrics();
   void AddServices();
   void AddAccounts();
-  void AddBackups();
+  void AddBackups(const MaintenanceParts& maintenance);
   void AddDoctor();
   void AddDuties();
   CallAuthorizer MakeAuthorizer() const;

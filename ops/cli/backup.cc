@@ -1,7 +1,9 @@
 // `holdfast backup` and `holdfast restore`: policy, users, keys, secrets and tables in a file.
 #include <fmt/ranges.h>
+#include <google/protobuf/text_format.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -15,12 +17,15 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "node/common/backup_file.h"
+#include "node/common/member_settings.h"
 #include "node/common/new_file.h"
+#include "ops/cli/apply/cluster_state.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup_restore.h"
 #include "proto/backup.grpc.pb.h"
+#include "proto/record.pb.h"
 
 namespace holdfast::cli {
 namespace {
@@ -40,6 +45,7 @@ struct BackupArguments {
   uint32_t keep = 14;
   std::string shown;
   uint64_t policy_version = 0;
+  bool members = false;
 };
 
 // Passes the bytes of a backup file to `append`. kCancelled: the error is printed already.
@@ -198,6 +204,29 @@ void ShowPolicy(Session& session, const admin::Backup& backup, uint64_t version)
   session.Fail(format("the backup has no policy version {}", version));
 }
 
+// The file does not end with `complete: true`, so `apply --prune` refuses it.
+void ShowBackupMembers(Session& session, const admin::Backup& backup) {
+  const auto found = std::ranges::find(backup.records(), "members", &admin::BackupRecord::kind);
+  record::Value value;
+  ClusterState state;
+  if (found == backup.records().end() || !value.ParseFromString(found->value()) ||
+      !state.members.ParseFromString(value.open())) {
+    return session.Fail(
+        "the backup has no members' settings; they are saved from feature level 5 on");
+  }
+  state.cluster.set_feature_level(backup.feature_level());
+  for (const admin::BackupMember& one : backup.members()) {
+    const admin::MemberReport& report = node::ReportOfMember(state.members, one.node_id());
+    admin::ClusterNode& member = *state.cluster.add_nodes();
+    member.set_hostname(node::HostnameIn(report.running()));  // For a node that was down.
+    member.set_store_only(report.store_only());
+    CopyCommonFields(one, &member);
+  }
+  std::string text;
+  google::protobuf::TextFormat::PrintToString(EntriesOf(state), &text);
+  session.out() << text;
+}
+
 void AddNames(std::string_view what, const google::protobuf::RepeatedPtrField<std::string>& names,
               Table* table) {
   const std::string text = format("{}", fmt::join(names, ", "));
@@ -210,6 +239,7 @@ void ShowBackup(Session& session, const BackupArguments& wanted) {
   BackupInput input(session, wanted.shown);
   if (!input.Read(&backup) || !input.VerifyRows()) return;
   if (wanted.policy_version != 0) return ShowPolicy(session, backup, wanted.policy_version);
+  if (wanted.members) return ShowBackupMembers(session, backup);
   const admin::BackupContents contents = ContentsOf(backup);
   if (session.json()) return session.PrintJson(contents);
   session.out() << format("backup of {}, made {} by version {}\n\n", Shown(contents.cluster_id()),
@@ -329,6 +359,9 @@ void AddMake(CLI::App& app, Session& session) {
   show->add_option("FILE", wanted->shown, "backup file; - for standard input")->required();
   show->add_option("--policy-version,--policy", wanted->policy_version,
                    "print this policy version instead");
+  show->add_flag("--members", wanted->members,
+                 "print the nodes' names, addresses and ports instead, as a cluster file")
+      ->excludes("--policy-version");
   show->footer(
       "Examples:\n"
       "  holdfast backup show holdfast.backup\n"

@@ -21,7 +21,7 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
      "--force --forget --help --hold-queued --include-quarantined --include-unsubscribed "
      "--discard --new-key --no-basic-auth --no-lock "
      "--no-summary --no-wait --offline "
-     "--local --no-password --partial "
+     "--local --members --no-password --partial "
      "--password-stdin --problems --purge --quarantined --remote-admin --removed --require-https "
      "--prune --secret-stdin --set-secrets "
      "--shared-only --skip-invalid --skip-unhosted --ssh --store-only --submission --test-mail "

@@ -79,20 +79,7 @@ class MemberService final : public AdminMethods<admin::Members> {
  private:
   absl::Status List(const AdminCall&, const admin::MemberListRequest&,
                     admin::MemberListResponse* list) const {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
-    admin::MemberReport* const own = list->add_reports();
-    for (const RecordRow& row : records->All(kMemberKind)) {
-      if (row.name == kServicesRecord) {
-        list->set_services(MemberRecord<admin::MemberSetRequest>(*records, row.name).services());
-      } else if (row.name.starts_with(kSettingsPrefix)) {
-        (*list->add_settings() = MemberRecord<admin::MemberSettings>(*records, row.name))
-            .clear_token();
-      } else if (row.name.starts_with(kReportPrefix)) {
-        const auto report = MemberRecord<admin::MemberReport>(*records, row.name);
-        *(report.node_id() == parts_.self.value() ? own : list->add_reports()) = report;
-      }
-    }
-    DescribeMember(parts_, own);
+    *list = ListMembers(parts_);
     return absl::OkStatus();
   }
 
@@ -180,6 +167,25 @@ class MemberService final : public AdminMethods<admin::Members> {
 };
 
 }  // namespace
+
+admin::MemberListResponse ListMembers(const MaintenanceParts& parts) {
+  admin::MemberListResponse list;
+  const std::shared_ptr<const RecordSnapshot> records = parts.record_store.Current();
+  admin::MemberReport* const own = list.add_reports();
+  for (const RecordRow& row : records->All(kMemberKind)) {
+    if (row.name == kServicesRecord) {
+      list.set_services(MemberRecord<admin::MemberSetRequest>(*records, row.name).services());
+    } else if (row.name.starts_with(kSettingsPrefix)) {
+      (*list.add_settings() = MemberRecord<admin::MemberSettings>(*records, row.name))
+          .clear_token();
+    } else if (row.name.starts_with(kReportPrefix)) {
+      const auto report = MemberRecord<admin::MemberReport>(*records, row.name);
+      *(report.node_id() == parts.self.value() ? own : list.add_reports()) = report;
+    }
+  }
+  DescribeMember(parts, own);
+  return list;
+}
 
 std::unique_ptr<grpc::Service> MakeMemberService(MaintenanceParts parts,
                                                  const DomainWatch& domains) {

@@ -6,10 +6,13 @@
 #include <memory>
 
 #include "node/admin/maintenance/maintenance_service.h"
+#include "proto/members.pb.h"
 
 namespace holdfast::node {
 
 class DomainWatch;
+
+admin::MemberListResponse ListMembers(const MaintenanceParts& parts);
 
 std::unique_ptr<grpc::Service> MakeMemberService(MaintenanceParts parts,
                                                  const DomainWatch& domains);

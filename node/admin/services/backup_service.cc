@@ -22,6 +22,7 @@
 #include "node/admin/services/restore_plan.h"
 #include "node/admin/services/table_backup.h"
 #include "node/common/backup_file.h"
+#include "node/common/member_settings.h"
 #include "node/common/version.h"
 #include "node/config/config_reader.h"
 #include "node/replication/control/hosted_domains.h"
@@ -61,6 +62,19 @@ std::string BackupText(const admin::Backup& backup) {
   return format("backup of {}, {}", backup.cluster_id(),
                 absl::FormatTime("%Y-%m-%d %H:%MZ", absl::FromUnixSeconds(backup.made().seconds()),
                                  absl::UTCTimeZone()));
+}
+
+// For `holdfast backup show --members`. A restore skips it, because new machines have other
+// addresses, and ports change only by the checked restarts of `holdfast apply`.
+void AddMembersRecord(const std::string& members, admin::Backup* backup) {
+  record::Value value;
+  value.set_open(members);
+  admin::BackupRecord& record = *backup->add_records();
+  record.set_kind("members");
+  record.set_value(value.SerializeAsString());
+  std::stable_sort(backup->mutable_records()->pointer_begin(),
+                   backup->mutable_records()->pointer_end(),
+                   [](const auto* one, const auto* other) { return one->kind() < other->kind(); });
 }
 
 class BackupService final : public AdminMethods<admin::Backups> {
@@ -142,6 +156,7 @@ absl::StatusOr<admin::Backup> BackupService::Collect(bool with_tables,
     *backup.add_records() = BackupOf(row);
     if (std::string key = SecretsKeyOf(row.value); !key.empty()) keys.insert(std::move(key));
   }
+  if (backup.feature_level() >= kMemberSettingsLevel) AddMembersRecord(parts_.members(), &backup);
   backup.mutable_secrets_keys()->Assign(keys.begin(), keys.end());
   FillAudit(&backup);
   if (with_tables) HOLDFAST_RETURN_IF_ERROR(ListBackupTables(parts_.tables.reader(), &backup));

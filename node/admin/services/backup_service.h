@@ -6,7 +6,9 @@
 // Limits:   one restore at a time, of at most 256 MiB plus the tables, which are streamed.
 #pragma once
 
+#include <functional>
 #include <memory>
+#include <string>
 
 #include "base/clock.h"
 #include "node/common/new_file.h"
@@ -36,6 +38,7 @@ struct BackupServiceParts : NodeEnv {
   FreshRows fresh;
   TableStore& tables;
   RecordStore& store;
+  std::function<std::string()> members;  // A serialized admin::MemberListResponse.
 };
 
 std::unique_ptr<grpc::Service> MakeBackupService(const BackupServiceParts& parts);

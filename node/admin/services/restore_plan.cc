@@ -226,6 +226,11 @@ std::vector<std::string> LeftToDo(const admin::Backup& backup, const PolicySetti
         "DKIM keys sign only if their DNS records exist; `holdfast dkim list` shows missing "
         "records");
   }
+  if (std::ranges::count(records, "members", &admin::BackupRecord::kind) > 0) {
+    lines.push_back(
+        "the nodes keep their own ports and addresses; `holdfast backup show FILE --members` "
+        "prints the old ones for `holdfast apply`");
+  }
   if (!backup.secrets_keys().empty()) {
     lines.push_back(
         "every node needs the same secrets.key; `holdfast cluster status` shows the nodes that "

@@ -64,7 +64,7 @@ class World:
 
 def guided(world: World, verb: str) -> list[list[str]]:
     """The guide's commands that begin so, for our file."""
-    lines = [line for line in PAGE.read_text().splitlines() if line.startswith(f"holdfast {verb} ")]
+    lines = [line for line in PAGE.read_text().splitlines() if line.startswith(f"holdfast {verb} ") and ">" not in line]
     return [[str(world.backup) if word == world.backup.name else word for word in shlex.split(line)[1:]]
             for line in lines]
 
