@@ -12,11 +12,13 @@
 
 #include "base/text.h"
 #include "node/common/cluster_health.h"
+#include "node/common/member_settings.h"
 #include "ops/cli/remote/contexts.h"
 #include "ops/cli/remote/remote_node.h"
 #include "ops/cli/remote/restart_lease.h"
 #include "ops/cli/setup/run_program.h"
 #include "proto/maintenance.grpc.pb.h"
+#include "proto/members.grpc.pb.h"
 
 namespace holdfast::cli {
 namespace {
@@ -83,10 +85,12 @@ class RollingRestart {
       HOLDFAST_RETURN_IF_ERROR(Settle());
     }
     for (const uint64_t id : pending) {
+      HOLDFAST_RETURN_IF_ERROR(LendLock());
       HOLDFAST_RETURN_IF_ERROR(Annotate(RestartNode(id), format("node {}", id)));
       report->add_restarted_node_ids(id);
       HOLDFAST_RETURN_IF_ERROR(Settle());
     }
+    HOLDFAST_RETURN_IF_ERROR(LendLock());
     return locked_ ? lease_.SavePlan({}) : absl::OkStatus();
   }
 
@@ -268,6 +272,40 @@ class RollingRestart {
                      options_.version);
     }
     say_(format("node {}: runs version {} and has caught up", id, node.version()));
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<admin::MemberListResponse> ListMembers() const {
+    HOLDFAST_ASSIGN_OR_RETURN(const RemoteNode node, ChooseNode(candidates_, context_));
+    return node.Call(&admin::Members::Stub::MemberList, {}, kLockCallSeconds);
+  }
+
+  // A node that has lost its data directory lacks its ports until it has restarted for its stored
+  // settings, and needs this run's lock for that.
+  absl::Status LendLock() {
+    if (cluster_.feature_level() < node::kMemberSettingsLevel) return absl::OkStatus();
+    HOLDFAST_ASSIGN_OR_RETURN(const admin::MemberListResponse members, ListMembers());
+    for (admin::MemberSettings settings : members.settings()) {
+      const uint64_t id = settings.node_id();
+      if (!addresses_.contains(id) || node::ReportOfMember(members, id).waiting().empty()) continue;
+      say_(format("node {}: restarting for its stored settings", id));
+      settings.set_revision(settings.revision() + 1);
+      settings.set_token(lease_.token());
+      admin::MemberSetRequest request;
+      *request.add_settings() = settings;
+      request.set_reason(plan_.job());
+      HOLDFAST_ASSIGN_OR_RETURN(const RemoteNode any, ChooseNode(candidates_, context_));
+      HOLDFAST_RETURN_IF_ERROR(
+          any.Call(&admin::Members::Stub::MemberSet, request, kLockCallSeconds).status());
+      const std::chrono::seconds patience(options_.wait_seconds);
+      HOLDFAST_RETURN_IF_ERROR(AwaitHealthy(patience, [&]() -> std::string {
+        const admin::MemberReport report =
+            node::ReportOfMember(ListMembers().value_or(members), id);
+        if (report.revision() >= settings.revision()) return "";
+        return format("node {} has not restarted: {}", id, report.waiting());
+      }));
+      HOLDFAST_RETURN_IF_ERROR(AwaitHealthy(patience));  // The last check preceded the report.
+    }
     return absl::OkStatus();
   }
 
