@@ -239,7 +239,9 @@ void MxPlan::OnAddresses(const AddressAnswer& ipv4, const AddressAnswer& ipv6) {
       }
       if (options_.own_listeners.count({address, route_.port}) > 0) {
         leads_back_ = true;
-        continue;
+        if (NamedByRoute()) continue;
+        RemoveFrom(host.preference);
+        return;
       }
       ++kept;
       const std::string& canonical = answers[family]->canonical_name;

@@ -72,6 +72,8 @@ std::optional<PathResult> PathFailureOf(const smtp::RecipientOutcome& one, uint6
        answer.meaning.cause == smtp::ReplyCause::kContent)) {
     return std::nullopt;
   }
+  // A node that can connect to a next hop which leads back here would only loop the mail.
+  if (one.phase == smtp::Phase::kRoute && answer.enhanced == Code{4, 4, 6}) return std::nullopt;
   if (one.phase < smtp::Phase::kAuth) return PathResult{one.phase, permanent, answer.from_remote};
   if (by_mx && RefusesAnyMail(one)) return PathResult{smtp::Phase::kRcpt, permanent, true};
   const PathResult missing{.phase = smtp::Phase::kMail,

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "node/config/network_address.h"
 #include "smtp/protocol/dns_records.h"
 
 namespace holdfast::node {
@@ -105,7 +106,14 @@ std::shared_ptr<const OwnHosts> OwnHostRegistry::Read() {
     }
   }
   members_read_ = members_();
-  for (const std::string& member : members_read_) own->Add(member);
+  for (const std::string& member : members_read_) {
+    const std::optional<SocketAddress> listener = SocketAddress::Parse(member);
+    if (!listener) {
+      own->Add(member);
+    } else if (const auto address = smtp::IpAddress::Parse(listener->ip)) {
+      own->listeners.insert({*address, listener->port});
+    }
+  }
   return own;
 }
 

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/random.h"
 #include "node/config/memory_budgets.h"
+#include "node/config/network_address.h"
 #include "node/config/small_file.h"
 #include "node/replication/peers/forming_file.h"
 #include "raft/transport/peer_address.h"
@@ -28,6 +29,29 @@ constexpr char kMovesFile[] = "/peer_addresses";
 constexpr char kOwnDuplicateText[] =
     "this process is refused because another one has the same node ID: stop it, or stop the other "
     "one and restart this one (docs/guides/cluster.md#cloned-nodes)";
+
+// Appends "ip:port" for each SMTP listener of the node at `peer_host`. A wildcard stands for the
+// node's known addresses. Loopback counts only if the node runs on this machine.
+void AppendSmtpListeners(const peer_call::Beat& beat, const std::string& peer_host,
+                         std::vector<std::string>* out) {
+  using peer_call::Port;
+  std::vector<std::string> known(beat.outgoing_addresses().begin(),
+                                 beat.outgoing_addresses().end());
+  known.insert(known.end(), beat.pool_addresses().begin(), beat.pool_addresses().end());
+  if (ParseIpAddress(peer_host)) known.push_back(peer_host);
+  const bool is_local = SocketAddress{peer_host, 0}.IsLoopback();
+  const auto is_v6 = [](const std::string& ip) { return ip.find(':') != std::string::npos; };
+  for (const Port& port : beat.ports().all()) {
+    if (port.use() != Port::MX && port.use() != Port::SUBMISSION && port.use() != Port::TRUSTED)
+      continue;
+    const bool is_wildcard = port.ip() == "0.0.0.0" || port.ip() == "::";
+    for (const std::string& ip : is_wildcard ? known : std::vector{port.ip()}) {
+      const SocketAddress listener{ip, static_cast<uint16_t>(port.port())};
+      if (is_v6(ip) == is_v6(port.ip()) && (is_local || !listener.IsLoopback()))
+        out->push_back(listener.ToString());
+    }
+  }
+}
 
 std::string PeerText(const PeerSettings& peer) {
   return raft::HostAndPort{peer.host, peer.port}.ToString();
@@ -120,6 +144,7 @@ std::vector<std::string> PeerRoom::HostsOfOthers() const {
     if (address) hosts.push_back(address->host);
     const std::optional<HeardBeat> beat = beats_.Of(node);
     hosts.push_back(beat ? beat->beat.hostname() : "");
+    if (beat) AppendSmtpListeners(beat->beat, address ? address->host : "", &hosts);
   }
   return hosts;
 }

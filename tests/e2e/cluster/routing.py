@@ -21,6 +21,7 @@ from collections.abc import Iterator
 from aiosmtpd.controller import Controller
 
 import cases
+import cluster
 import dns_responder
 import harness
 import netns
@@ -126,6 +127,32 @@ def best_mx_ourselves_is_said_as_such() -> str:
         return recipient["last_status"]
 
 
+def route_to_a_member_waits_on_every_node() -> None:
+    port = harness.free_port()
+    extra = f'attempts {{ source_addresses: "{PRIMARY}" }}\n'
+    options = harness.NodeOptions(retry_waits=("1h",), expiry="2h", node_extra=extra, **cluster.STEADY_LEADERS,
+                                  policy_extra='postmaster_address: "admin@one.test" trusted_networks: "127.0.0.1"')
+    with cluster.Cluster(3, options) as nodes, Inbox() as inbox:
+        first, second, _ = nodes.nodes
+        with open(second.directory / "node.textproto", "a") as file:
+            file.write(f'listeners {{ address: "0.0.0.0:{port}" roles: MX }}\n')
+        routes = {"literal.test": f"[127.0.0.1]:{second.smtp_port}", "named.test": f"[primary.own.test]:{port}"}
+        nodes.start()
+        nodes.wait_spread()
+        first.apply_policy(routes=routes)
+        for node in nodes.nodes:
+            wait_until(lambda node=node: "named.test" in node.cli("policy", "show").stdout, 30, "the routes")
+        for node in nodes.nodes:
+            for domain in routes:
+                plain_mail.send(node, f"user@{domain}", "loop")
+                wait_until(lambda node=node, domain=domain: re.search(f"event=deferred .*{domain}.*leads back",
+                                                                      node.log_text()), 30, node.log_tail)
+        expect_equal(sum(node.log_text().count(" event=accepted ") for node in nodes.nodes), 6, "accepted messages")
+        wait_until(lambda: "leads back" in first.cli("overview", check=False).stdout, 30, "the cause", 0.5)
+        first.apply_policy(routes={"*": "[primary.own.test]"})  # Another port at the same address.
+        wait_until(lambda: retry(first) or len(inbox.recipients) == 6, 30, first.log_tail, 1)
+
+
 def corrected_resolv_conf_is_followed() -> str:
     write_servers(OTHER_SERVER)
     try:
@@ -215,6 +242,7 @@ def shipped_units_are_understood_by_systemd() -> None:
 CASES = (
     ("a backup MX behind NAT waits for the primary", backup_behind_nat_waits_for_the_primary),
     ("being the best MX oneself is said as such", best_mx_ourselves_is_said_as_such),
+    ("a route to a member waits on every node", route_to_a_member_waits_on_every_node),
     ("a corrected resolv.conf is followed", corrected_resolv_conf_is_followed),
     ("the host of a route is found in the hosts file", host_of_a_route_is_in_the_hosts_file),
     ("the host of a route is found in a search domain", host_of_a_route_is_in_a_search_domain),
