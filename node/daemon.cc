@@ -198,7 +198,9 @@ int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& confi
               std::span<const ConsoleFile> console_files) {
   const int code = RunNode(config, config_text, config_file, levels, console_files);
   if (code == kReexecute) return Refuse(kRestartExitCode, RestartProcess());
-  FinishLog();
+  FinishLog(code == kRestartExitCode
+                ? "holdfastd: exiting for a restart; start it again unless a supervisor does\n"
+                : "");
   return code;
 }
 

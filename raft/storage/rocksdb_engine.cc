@@ -188,6 +188,10 @@ absl::Status CheckFamilies(const rocksdb::DBOptions& database, const StoreOption
     }
   }
   if (!database.create_missing_column_families && names.size() < known.size()) {
+    if (ReadWitness(*database.env, options.directory).value_or(0) > 0) {
+      return MakeStatus(absl::StatusCode::kDataLoss, "the store {} has lost a column family",
+                        options.directory);
+    }
     return MakeStatus(absl::StatusCode::kNotFound, "the store {} was not completely initialized",
                       options.directory);
   }

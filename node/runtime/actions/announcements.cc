@@ -62,7 +62,9 @@ void AppendAnnouncements(const record::Announcements& state, std::string& out) {
                          0, out);
     if (began) {
       queue::AppendWrapped(clean(action.evidence()), 2, out);
-      out += format("  If it is still in force after the repair, run:\r\n    {}\r\n",
+      out += format("  {}, run:\r\n    {}\r\n",
+                    action.kind() == "node_rebuild" ? "To watch it"
+                                                    : "If it is still in force after the repair",
                     clean(action.command()));
     }
     out += "\r\n";

@@ -60,6 +60,7 @@ def a_disk_that_is_mounted_late(world):
     wait_until(lambda: "store is missing" in node.http("/readyz")[1], SECONDS, node.log_tail, 0.2)
     (node.data / "away").rename(node.data / "store")
     expect_equal(node.wait(SECONDS), 75, "the exit code, for a restart")
+    expect("start it again" in node.log_tail(1), node.log_tail(3))
 
 
 def damaged_tables(world):

@@ -55,6 +55,21 @@ def wait_obstacle(node, witness, words):
     return wait_until(found, SECONDS, lambda: f"{words} in {statements.concerns(witness)}\n{node.log_tail(8)}", 0.3)[0]
 
 
+def a_young_store_without_its_log(world):
+    node = world.node(3)
+
+    def fault():
+        node.kill()
+        expect_equal(list(node.data.glob("store/*.sst")), [], "tables")
+        for log in node.data.glob("store/*.log"):
+            log.unlink()
+        node.spawn()
+        wait_until(lambda: "to watch it holdfast overview" in world.node(1).cli("action", "list", check=False).stdout
+                   or node.process.poll() is not None, SECONDS, node.log_tail, 0.3)
+        expect_equal(node.process.poll(), None, f"the exit code after {node.log_tail(1)}")
+    return rebuild(world, node, fault)
+
+
 def a_wiped_disk(world):
     node = world.node(2)
 
@@ -128,8 +143,9 @@ def two_wiped_nodes_change_nothing(world):
 def main():
     counter = cases.from_arguments(__doc__)
     with cluster_world.started(counter, environment={"HOLDFAST_SUPERVISED": "1"}) as world:
-        for case in (a_wiped_disk, the_old_disk_returns_on_the_same_day, an_old_image, the_scrub_finds_a_damaged_table,
-                     a_clone_with_an_empty_disk_evicts_nobody, two_wiped_nodes_change_nothing):
+        for case in (a_young_store_without_its_log, a_wiped_disk, the_old_disk_returns_on_the_same_day, an_old_image,
+                     the_scrub_finds_a_damaged_table, a_clone_with_an_empty_disk_evicts_nobody,
+                     two_wiped_nodes_change_nothing):
             counter.run(case.__name__.replace("_", " "), case, world)
     return counter.finish()
 
