@@ -100,6 +100,7 @@ class HostedLoad {
   void Run(const CLI::App& app) {
     const std::optional<std::string> bytes = ReadListFile(session_, options_.path);
     if (!bytes) return;
+    skipped_.FindUnterminatedLine(*bytes);
     file_ = lists::ReadDomainFile(*bytes, Pairs());
     for (const std::string& note : file_.notes) session_.err() << "note: " << Shown(note) << '\n';
     if (file_.rows.empty() && file_.problems.empty())
@@ -180,6 +181,8 @@ class HostedLoad {
         domain.set_contact(row.contact);
       }
       response_.Clear();
+      AddListProblems(options_.path, skipped_.truncation(), &response_);
+      if (!response_.problems().empty()) return true;
       if (!session_.Call(&HostedStub::HostedLoad, request, &response_)) return false;
       for (admin::HostedProblem& problem : *response_.mutable_problems()) {
         const size_t line = problem.index() < sent.size() ? sent[problem.index()]->line : 0;

@@ -64,8 +64,24 @@ bool FetchHostedList(Session& session, admin::HostedListRequest request,
                      add);
 }
 
+void SkippedDomains::FindUnterminatedLine(std::string_view bytes) {
+  if (bytes.ends_with('\n')) return;
+  lists::ListProblems ignored;
+  const std::string text = lists::DecodeListText(bytes, &ignored);
+  if (text.ends_with('\n')) return;
+  unterminated_line_ = static_cast<size_t>(std::ranges::count(text, '\n')) + 1;
+}
+
+void SkippedDomains::SuspectTruncation(size_t line) {
+  if (line == 0 || line != unterminated_line_ || !truncation_.empty()) return;
+  truncation_.Add(
+      line,
+      "the file seems to be truncated in this line; if it is complete, end it with a newline");
+}
+
 void SkippedDomains::Add(const std::string& domain, size_t line, std::string_view why,
                          bool needs_force) {
+  if (!needs_force) SuspectTruncation(line);
   const auto [found, is_new] = problems_.try_emplace(domain);
   if (!is_new) return;
   found->second.set_domain(domain);

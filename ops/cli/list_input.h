@@ -45,6 +45,12 @@ class SkippedDomains {
  public:
   explicit SkippedDomains(std::string path) : path_(std::move(path)) {}
 
+  // A problem in a last line without a newline suggests that the rest of the file is missing.
+  void FindUnterminatedLine(std::string_view bytes);
+  void SuspectTruncation(size_t line);
+  // If this is not empty, nothing may be imported.
+  const lists::ListProblems& truncation() const { return truncation_; }
+
   void Add(const std::string& domain, size_t line, std::string_view why, bool needs_force = false);
   // Moves the problems here, unless one of them concerns the whole file.
   void Take(lists::ListProblems* problems, bool needs_force = false);
@@ -57,6 +63,8 @@ class SkippedDomains {
  private:
   const std::string path_;
   std::map<std::string, admin::HostedProblem> problems_;
+  size_t unterminated_line_ = 0;
+  lists::ListProblems truncation_;
 };
 
 // Adds `hosted convert`.

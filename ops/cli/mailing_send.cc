@@ -164,6 +164,7 @@ class MailingSender {
     const std::optional<std::string> bytes =
         ReadListFile(session_, path, kContentMebibytesMax, "a text or HTML part can have 2 MiB");
     if (!bytes) return false;
+    content_files_.emplace_back(path, *bytes);
     bool guessed = false;
     lists::ListProblems problems;
     *text = lists::DecodeSavedText(*bytes, &guessed, &problems);
@@ -181,6 +182,7 @@ class MailingSender {
       std::optional<std::string> bytes =
           ReadListFile(session_, path, kContentMebibytesMax, "link to large files");
       if (!bytes) return false;
+      content_files_.emplace_back(path, *bytes);
       admin::MailingAttachment& attachment = *content.add_attachments();
       attachment.set_filename(std::filesystem::path(path).filename());
       attachment.set_content(*std::move(bytes));
@@ -221,6 +223,13 @@ class MailingSender {
   bool ReadRecipients() {
     std::optional<std::string> bytes = ReadListFile(session_, arguments_.list);
     if (!bytes) return false;
+    for (const auto& [path, content] : content_files_) {
+      if (content.empty() || content != *bytes) continue;
+      session_.Fail(
+          format("{} is the recipient list, which every recipient would get; nothing was sent",
+                 ListLocation(path, 0)));
+      return false;
+    }
     admin::ParseListRequest request;
     request.set_list(*std::move(bytes));
     request.set_column(arguments_.column);
@@ -463,7 +472,8 @@ class MailingSender {
 
   Session& session_;
   const MailingSendArguments arguments_;
-  admin::CreateMailingRequest request_;  // Without recipients.
+  admin::CreateMailingRequest request_;                             // Without recipients.
+  std::vector<std::pair<std::string, std::string>> content_files_;  // Paths and bytes.
   admin::ParseListResponse list_;
   std::optional<MailingInputHash> earlier_hash_;  // As releases up to 0.3.0 computed it.
   uint32_t stored_batches_ = 0;

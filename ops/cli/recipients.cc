@@ -99,6 +99,7 @@ class RecipientsLoad {
   bool Read(lists::ListProblems* problems) {
     const std::optional<std::string> bytes = ReadListFile(session_, options_.path);
     if (!bytes) return false;
+    skipped_.FindUnterminatedLine(*bytes);
     const std::string default_domain = selected_.size() == 1 ? *selected_.begin() : "";
     if (options_.request.aliases()) {
       aliases_ = lists::ReadAliasFile(*bytes, default_domain);
@@ -137,6 +138,7 @@ class RecipientsLoad {
   void SkipDomainsWith(lists::ListProblems* problems) {
     if (problems->by_domain().contains("")) return;
     for (const auto& [domain, problem] : problems->by_domain()) {
+      skipped_.SuspectTruncation(problem.line);
       if (IsWanted(domain)) skipped_.Add(domain, problem.line, problem.text);
     }
     *problems = {};
@@ -172,9 +174,15 @@ class RecipientsLoad {
            (!options_.skip_unhosted || hosted_.contains(domain));
   }
 
+  bool IsPrefixOfHosted(const std::string& domain) const {
+    const auto next = hosted_.lower_bound(domain);
+    return next != hosted_.end() && next->first != domain && next->first.starts_with(domain);
+  }
+
   void SelectDomains(lists::ListProblems* problems) {
     std::vector<std::string> unwanted;
     const auto select = [&](const std::string& domain, size_t line) {
+      if (IsPrefixOfHosted(domain)) skipped_.SuspectTruncation(line);
       if (!IsWanted(domain)) return unwanted.push_back(domain);
       loaded_.insert(domain);
       if (!options_.complete || hosted_.contains(domain)) return;
@@ -289,6 +297,8 @@ class RecipientsLoad {
       skipped = skipped_.size();
       Pack();
       response->Clear();
+      AddListProblems(options_.path, skipped_.truncation(), response);
+      if (!response->problems().empty()) return true;
       if (!session_.Send(&HostedStub::RecipientsLoad, requests_, response)) return false;
       for (admin::HostedProblem& problem : *response->mutable_problems()) {
         const size_t line = LineOf(problem);

@@ -213,7 +213,8 @@ std::string WhatIsWrong(const Judged& one, absl::Time now) {
   const DestinationFacts& facts = *one.facts;
   std::string text = FormatQueued(facts.waiting);
   if (one.verdict.trouble == Trouble::kRefuses) {
-    text = format("{} of {} bounced in the last hour", facts.hour.bounced,
+    const std::string bounced = FormatCount(facts.hour.bounced, "recipient");
+    text = format("{} of {} bounced in the last hour", bounced.substr(0, bounced.find(' ')),
                   FormatCount(uint64_t{facts.hour.bounced} + facts.hour.delivered, "recipient"));
   } else if (facts.oldest <= now) {
     text += format(", the oldest for {}", FormatAge(now - facts.oldest));

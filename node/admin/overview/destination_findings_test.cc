@@ -65,11 +65,11 @@ TEST(DestinationFindingsTest, ADeadDomainMattersOnARelayWithLittleMail) {
 
 TEST(DestinationFindingsTest, BouncesAreReportedThoughNothingIsQueued) {
   const admin::OverviewResponse response =
-      Look({Waits("no.test", 0, absl::Hours(0), {.bounced = 40}, "550 5.7.1 go away"),
+      Look({Waits("no.test", 0, absl::Hours(0), {.bounced = 1100}, "550 5.7.1 go away"),
             Waits("some.test", 0, absl::Hours(0), {.delivered = 900, .bounced = 40}, "550 5.1.1")});
   ASSERT_EQ(response.concerns_size(), 1);
   EXPECT_EQ(response.concerns(0).text(),
-            "40 of 40 recipients bounced in the last hour: 550 5.7.1 go away");
+            "1,100 of 1,100 recipients bounced in the last hour: 550 5.7.1 go away");
 }
 
 TEST(DestinationFindingsTest, WhatOperatorsHoldIsNotStuck) {

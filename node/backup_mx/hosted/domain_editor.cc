@@ -139,6 +139,14 @@ absl::Status DomainEditor::Add(const HostedCall& call, const admin::HostedAddReq
     return absl::OkStatus();
   } else if (request.replace()) {
     response->set_changed(1);
+    const auto note = [response](const char* name, const std::string& from, const std::string& to) {
+      if (from == to) return;
+      response->add_notes(format("the {} was changed from {} to {}", name,
+                                 from.empty() ? "none" : from, to.empty() ? "none" : to));
+    };
+    note("primary", before->primary, settings.primary);
+    note("profile", before->profile_name, settings.profile_name);
+    note("contact", before->contact, settings.contact);
   } else {
     const absl::Status exists =
         absl::AlreadyExistsError(format("{} is already hosted with other settings", change.first));

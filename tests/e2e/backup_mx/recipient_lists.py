@@ -176,6 +176,29 @@ def a_complete_export_of_recipients_skips_only_domains_with_problems():
         expect("`otherMailbox` were not read (see line 3)" in run.stderr and "forward" not in run.stderr, run.stderr)
 
 
+def a_truncated_export_changes_nothing():
+    with started_node() as node:
+        host(node, ["a.test", "b.test"])
+        load(node, "ann@a.test\nbob@a.test\n")
+        for cut, *options in (("bob@a.",), ("bob@a.te",), ("bob@a.te", "--skip-unhosted"), ("bob@other.te",)):
+            expect_refused(load(node, "ann@a.test\n" + cut, "--complete", *options, check=False), "truncated")
+        expect_refused(load(node, "x@a.test ann@a.test\nx@b.test y@b.te", "--aliases", "--complete", check=False),
+                       "truncated")
+        expect_refused(node.cli("hosted", "import", "-", "--complete", input_text="a.test [x.invalid] back",
+                                check=False), "truncated")
+        node.cli("hosted", "show", "b.test")
+        expect_said(load(node, "ann@a.test\nx@other.test\nbob@a.test", "--complete", check=False), 1, "+0 -0")
+
+
+def a_replaced_domain_names_what_changed():
+    with started_node() as node:
+        add = ("hosted", "add", "a.test", "--primary", NO_PRIMARY)
+        node.cli(*add, "--profile", "backup", "--contact", "it@b.test")
+        run = node.cli(*add, "--force")
+        expect_said(run, 0, "profile was changed from backup to default", "contact was changed from it@b.test to none")
+        expect("primary was" not in run.stderr, run.stderr)
+
+
 def a_complete_export_removes_deleted_aliases():
     def exported():
         return node.cli("recipients", "export", "--aliases").stdout
@@ -394,4 +417,5 @@ if __name__ == "__main__":
         a_complete_export_of_recipients_skips_only_domains_with_problems, a_complete_export_removes_deleted_aliases,
         a_complete_export_removes_deleted_domains, the_primary_decides_on_bounces_to_srs_and_batv_addresses,
         a_relay_domain_is_converted_without_a_refusal,
+        a_truncated_export_changes_nothing, a_replaced_domain_names_what_changed,
         expansions_equal_those_of_postfix, large_postfix_maps_are_imported_as_files)]))

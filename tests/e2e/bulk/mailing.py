@@ -69,6 +69,8 @@ def bad_input(world):
             (good, "{{city}}", [], "the columns are: email"),
             ('email,city\nnever@x.example,A\nnever2@x.example,"A\nBcc: b@x.example"\n', "{{city}}", [], "list.csv:3:"),
             (good, "{{#open}}", [], "subject"),
+            (good, "x", ["--html", str(world.folder / "list.csv")], "is the recipient list"),
+            (good, "x", ["--attach", str(world.folder / "list.csv")], "is the recipient list"),
             (good, "x", ["--at", "31d"], "30 days"),
             (good, "x", ["--at", "2020-01-01"], "in the past"),
             (good, "x", ["--stream", "nowhere"], "nowhere"),
