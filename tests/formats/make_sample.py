@@ -22,6 +22,7 @@ import sample
 import side_files
 import sink as sink_module
 import smtp_client
+import upgrades
 
 CHUNKED_BYTES = 2_500_000  # Several entries of the log.
 SENDER = "sender@back.test"
@@ -30,8 +31,6 @@ DEFERRING_SENDER = "defer@back.test"
 PAUSED_DOMAIN = "paused.test"
 PAUSED_SENDER = "paused.back.test"
 PAUSE_REASON = "paused for a sample"
-# The least that a node accepts, so that a history segment is sealed after 4 MiB.
-SMALL_HISTORY = "history { bytes_max: 67108864 }\n"
 # Fields of the CLI's answers that say nothing about stored data.
 CHANGING = {"published", "name_servers_answered", "name_servers_shown", "recipients_used", "connections_open",
             "used_by", "next_page_token", "missing"}
@@ -151,17 +150,6 @@ def fill_level_2(maker, site):
     return password, records
 
 
-def seal_history(maker):
-    """Delivers mail until the history has a sealed segment beside its journal."""
-    node = maker.cluster.nodes[0]
-    domain = ".".join(["x" * 60] * 3) + ".test"
-    recipients = [f"{'x' * 60}{number}@{domain}" for number in range(1000)]
-    while not list((node.data / "history").glob("*.sst")):
-        queue_id = maker.send("bulk", recipients)
-        maker.messages.pop()
-        cases.wait_until(lambda: node.cli("queue", "show", queue_id, check=False).returncode != 0, 60, "delivered")
-
-
 def lasting(answer):
     """A JSON answer without what is empty or changes by itself."""
     if isinstance(answer, dict):
@@ -211,7 +199,7 @@ def make(release, count):
             credentials.site() as site, tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
         folder = pathlib.Path(name)
         options = site.options(level, routes={"*": f"[127.0.0.1]:{sink.port}"})
-        options.node_extra += SMALL_HISTORY if level >= 2 else ""
+        options.node_extra += upgrades.SMALL_HISTORY if level >= 2 else ""
         options.policy_extra = level_3.POLICY if level >= 3 else ""
         states = sample.Sample(release, 0, count, [], [], [DEFERRING_SENDER], level)
         with sample.make_cluster(count, options) as cluster, level_3.Receivers(defer_tries=1000) as receivers:
@@ -222,7 +210,7 @@ def make(release, count):
             if level >= 2:
                 states.password, states.dkim_records = fill_level_2(maker, site)
                 if count == 1:
-                    seal_history(maker)
+                    upgrades.seal_history(cluster.nodes[0])
             if level >= 3:
                 states.level_3 = level_3.fill(cluster.nodes[0], receivers)
             kept_open = fill(maker, silent.getsockname()[1])

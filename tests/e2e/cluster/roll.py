@@ -4,7 +4,8 @@ Node by node gets today's build, as docs/runbooks/upgrade.md has it; one goes ba
 the feature level is raised, one level at a time. A part of the mail waits from the first step to the last, so that each
 build reads what the other wrote. After each step all replicas must be equal, whoever built their nodes. At the end
 nothing that was accepted may be missing, changed or there twice. From 0.3.0 on, a mailing, a hosted domain and a
-webhook are in use during each step, and so are the unsubscribe links that the release has sent.
+webhook are in use during each step, and so are the unsubscribe links that the release has sent. From 0.4.0 on, so
+are dead letters, pauses, certificates and sealed history files.
 
 No client may be refused. The clients are mail servers to whom the nodes are hosts of one domain, all alike. Before it
 has taken MAIL, the node whose build changes may send them on to another one: by 4yz, by hanging up or by taking no
@@ -32,6 +33,7 @@ import cluster_world
 import harness
 import released
 import roll_features
+import roll_level_4
 import sink as sink_module
 import smtp_client
 import upgrades
@@ -235,7 +237,7 @@ def all_has_arrived(world):
 def run(counter, old):
     with contextlib.ExitStack() as stack:
         sink = stack.enter_context(sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)))
-        features = roll_features.Features(stack) if old.level >= roll_features.LEVEL else None
+        features = next((one.Features(stack) for one in (roll_level_4, roll_features) if old.level >= one.LEVEL), None)
         closed = harness.free_port()
         options = harness.NodeOptions(
             routes={"*": f"[127.0.0.1]:{sink.port}", WAITING: f"[127.0.0.1]:{closed}"}, expiry="5h",

@@ -1,6 +1,7 @@
 """The builds of each feature level, and the steps that take a cluster from one level to another."""
 
 import cases
+import emails
 import harness
 
 OLD = "node/holdfastd_level1"  # It speaks level 1 alone.
@@ -10,6 +11,18 @@ LEVEL_4 = "node/holdfastd_level4"  # Levels 1 to 4, like release 0.4.0.
 TODAY = "node/holdfastd"
 LEVELS = {OLD: 1, PREVIOUS: 2, LEVEL_3: 3, LEVEL_4: 4, TODAY: harness.NEWEST_LEVEL}
 READY_SECONDS = 60
+# The least that a node accepts, so that a history segment is sealed after 4 MiB.
+SMALL_HISTORY = "history { bytes_max: 67108864 }\n"
+LONG_DOMAIN = ".".join(["x" * 60] * 3) + ".test"
+
+
+def seal_history(node):
+    """Delivers mail to LONG_DOMAIN until the node, which has SMALL_HISTORY, has sealed another segment."""
+    recipients = [f"{'x' * 60}{number}@{LONG_DOMAIN}" for number in range(1000)]
+    sealed = set(node.data.glob("history/*.sst"))
+    while sealed.issuperset(node.data.glob("history/*.sst")):
+        queue_id = emails.send(node.smtp_port, recipients, b"Subject: history\r\n\r\n").split()[-1]
+        cases.wait_until(lambda: node.cli("queue", "show", queue_id, check=False).returncode != 0, 60, "delivered", 0.2)
 
 
 def raise_level(node, *more):
