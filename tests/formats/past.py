@@ -16,15 +16,13 @@ import account
 import cases
 import cluster as cluster_module
 import credentials
-import delivery_state
 import harness
-import interrupted_work
 import level_3
-import level_4
 import make_sample
 import released
 import resend
 import sample
+import separate_samples
 import side_files
 import sink as sink_module
 import smtp_client
@@ -220,8 +218,7 @@ def main():
                 counter.run(f"{name}: {case.__name__.replace('_', ' ')}", case, world)
             if counter.failed:
                 print(world.cluster.nodes[0].log_tail(), flush=True)
-    for suffix, level, module in (("delivery", 3, delivery_state), ("level4", 4, level_4),
-                                  ("interrupted", 4, interrupted_work)):
+    for suffix, level, module in separate_samples.ALL:
         for name in (f"{name}-{suffix}" for name, release in released.RELEASES.items() if release.level >= level):
             if only not in name:
                 continue

@@ -2,20 +2,18 @@
 
   ops/dev run tests/formats/sample_release.py RELEASE
 
-Add the release to ops/lib/released.py first. If its feature level stores or sends something new, add that to
-make_sample.py, and a check of it to past.py. Samples that exist are not made again.
+Add the release to ops/lib/released.py first. If its feature level stores or sends something new, add a module
+like level_5.py to separate_samples.py. Samples that exist are not made again.
 """
 
 import argparse
 import os
 
-import delivery_state
 import interface_list
-import interrupted_work
-import level_4
 import make_sample
 import released
 import sample
+import separate_samples
 import wire_sample
 
 
@@ -36,12 +34,9 @@ def main() -> None:
             make_sample.make(release, nodes)
     if missing("wire.tar.xz"):
         wire_sample.make(release)
-    if missing("delivery.json") and released.RELEASES[release].level >= 3:
-        delivery_state.make(release)
-    if missing("level4.json") and released.RELEASES[release].level >= 4:
-        level_4.make(release)
-    if missing("interrupted.json") and released.RELEASES[release].level >= 4:
-        interrupted_work.make(release)
+    for suffix, level, module in separate_samples.ALL:
+        if missing(f"{suffix}.json") and released.RELEASES[release].level >= level:
+            module.make(release)
     for path in sorted(sample.FOLDER.glob(f"{release}-*")):
         print(f"{path.name}: {path.stat().st_size} bytes")
 

@@ -30,6 +30,7 @@ COMMANDS = {"enqueue", "chunk", "intents", "outcomes", "warn", "hold", "release"
 COMMANDS_OF_LEVEL_2 = {"raise_feature_level", "raise_state_version", "set_records", "audit"}
 COMMANDS_OF_LEVEL_3 = {"change_tables", "mailing", "feedback", "acknowledge_suppressions", "webhook_cursor"}
 COMMANDS_OF_LEVEL_4 = {"kept_copies"}
+COMMANDS_OF_LEVEL_5 = {"rebuild_node"}
 # Fields of calls that an older node reads past, and why that is no harm.
 READ_PAST = {
     "holdfast.peer_call.DidYouSee: field 8": "groups whose leader is lost: who says nothing of them is waited for",
@@ -82,7 +83,8 @@ def check(folder, level):
     cases.expect_equal((run.returncode, run.stderr), (0, ""), "exit code and complaints of wire_check")
     lines = [line.split(" ", 1) for line in run.stdout.splitlines()]
     heard = {text for kind, text in lines if kind == "command"}
-    wanted = set().union(*(COMMANDS, COMMANDS_OF_LEVEL_2, COMMANDS_OF_LEVEL_3, COMMANDS_OF_LEVEL_4)[:level])
+    wanted = set().union(*(COMMANDS, COMMANDS_OF_LEVEL_2, COMMANDS_OF_LEVEL_3, COMMANDS_OF_LEVEL_4,
+                           COMMANDS_OF_LEVEL_5)[:level])
     cases.expect(heard >= wanted, f"the recording lacks {wanted - heard}")
     return [text for kind, text in lines if kind == "unknown"]
 

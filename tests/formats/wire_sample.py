@@ -14,6 +14,7 @@ import credentials
 import dns_responder
 import harness
 import level_3
+import level_5
 import make_sample
 import proxy
 import recorder as recorder_module
@@ -55,6 +56,8 @@ def fill(cluster, sink, site, receivers, level):
         one_dies_past_the_dot(maker)
         unread.close()
         half.close()
+        if level >= 5:
+            operate_at_level_5(cluster, site)
         return cluster.compare_replicas()
 
 
@@ -100,6 +103,13 @@ def operate_at_level_4(maker):
     node.cli("cluster", "scrub", "--no-wait", check=False)
 
 
+def operate_at_level_5(cluster, site):
+    cluster.nodes[0].apply_policy(policy_extra=level_3.POLICY + level_5.POLICY, retry_waits=("1h",), expiry="5d")
+    with level_5.surrounded(cluster, site) as world:
+        level_5.fill_doubts(world)
+        level_5.fill(world)
+
+
 def one_dies_past_the_dot(maker):
     """Nobody knows what became of its attempt, so another node makes one."""
     cluster, sink = maker.cluster, maker.sink
@@ -123,6 +133,8 @@ def record(folder, level, start):
     with sink_module.Sink(sink_options) as sink, credentials.site() as site, proxy.Network(recorder.hear) as network:
         site.zone.update(zone)
         options = site.options(level, routes={"*": f"[127.0.0.1]:{sink.port}"})
+        if level >= 5:
+            options.environment["HOLDFAST_SUPERVISED"] = "1"
         options.policy_extra = level_3.POLICY if level >= 3 else ""
         with cluster_module.Cluster(3, options, via=network.via) as cluster, \
                 level_3.Receivers(defer_tries=1000) as receivers:

@@ -87,7 +87,7 @@ class Post:
 class Receiver:
     """with Receiver() as receiver: posts to receiver.url are recorded, and answered with receiver.status."""
 
-    def __init__(self, tls=None):
+    def __init__(self, tls=None, port=0):
         """`tls`: the files of a certificate and its key, for HTTPS."""
         self.status = 204
         self.answer = lambda body: self.status  # Called before the post is recorded.
@@ -115,7 +115,7 @@ class Receiver:
             def log_message(self, *_):
                 pass
 
-        self._server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self._server = http.server.ThreadingHTTPServer(("127.0.0.1", port), Handler)
         self._server.socket.listen(128)
         self._server.handle_error = lambda *_: None
         if tls:
