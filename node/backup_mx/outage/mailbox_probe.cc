@@ -76,7 +76,9 @@ ProbedMailbox::Verdict JudgeMailbox(const ProbedMailbox& mailbox,
   if (answer.code / 100 == 2) return IsRoleAddress(mailbox.address) ? kNone : kAccepted;
   if (IsConfigurationFault(answer.meaning, /*passed_spf=*/false)) return kRelayRefused;
   if (IsOrdinaryRefusal(answer.meaning.cause)) return kNone;
-  if (outcome.outcome == smtp::OutcomeClass::kTemporary) return kDeferred;
+  if (outcome.outcome == smtp::OutcomeClass::kTemporary ||
+      answer.meaning.IsCertainly(smtp::ReplyCause::kServer))
+    return kDeferred;
   if (!mailbox.known || answer.meaning.cause == smtp::ReplyCause::kMailboxDisabled) return kNone;
   return answer.meaning.cause == smtp::ReplyCause::kNoSuchRecipient ? kUnknown : kRefused;
 }

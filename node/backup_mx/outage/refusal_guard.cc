@@ -105,8 +105,9 @@ void GuardRefusals(const GuardView& view, const queue::rows::UnitRow& unit,
     const PrimaryDeferral last = LastDeferralOf(view, unit, recipients[i].index);
     const RefusalEvidence evidence = EvidenceOf(view, unit, last.kind, report.started);
     const bool is_final = IsRefusalFinal(view.state, unit.destination(), evidence);
-    // A name that is missing from DNS, or a refused connection, is an outage and not a verdict.
-    const bool is_outage = report.outcomes[i].phase <= smtp::Phase::kGreeting;
+    // A name that is missing from DNS, a refused connection or a full disk is not a verdict.
+    const bool is_outage = report.outcomes[i].phase <= smtp::Phase::kGreeting ||
+                           report.outcomes[i].answer.meaning.IsCertainly(smtp::ReplyCause::kServer);
     const bool doubts = is_final && !ShowsAMailbox(recipients, report) &&
                         MayBeDoubted(view, recipients[i], report.outcomes[i].answer);
     const absl::Time until =

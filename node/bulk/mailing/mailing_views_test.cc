@@ -32,6 +32,14 @@ TEST(MailingViewsTest, AMailingIsFinishedOnlyWhenNoGroupHasWaitingRecipients) {
   }
 }
 
+TEST(MailingViewsTest, AnExampleHasOnlyTheRemotesStatus) {
+  for (const char* stored : {"550 4.7.26 5.7.26 Unauthenticated", "550 5.7.26 Unauthenticated"}) {
+    const auto status = MailingStatusOf("", format("reasons {{ example: '{}' }}", stored));
+    EXPECT_EQ(MailingDetails(status, {}, kViewedAt).failure_reasons(0).example(),
+              "550 5.7.26 Unauthenticated");
+  }
+}
+
 TEST(MailingViewsTest, SmallReceiversAreAddedUp) {
   std::string stats = "receivers { counts { accepted: 5 delivered: 5 } }";
   for (int i = 0; i < kMailingReceiversShown + 2; ++i) {

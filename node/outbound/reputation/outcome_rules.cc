@@ -123,8 +123,8 @@ constexpr NamedRule kOutcomeRules[] = {
        return !on.is_left_to_others();
      }},
     {OutcomeRule::kSuspectedFault, "suspected_fault",
-     "the source address, the sender's domain or the lack of TLS is refused, or a pause for the "
-     "same cause has just ended",
+     "the source address, the sender's domain or the lack of TLS is refused, a smarthost may be "
+     "refusing our account, or a pause for the same cause has just ended",
      "deferred until other mail of that sender domain is accepted there, or for an hour",
      [](const Ruling& on) {
        if (!on.is_wide() || !on.is_permanent() || on.facts.hosted) return false;
@@ -170,8 +170,8 @@ constexpr NamedRule kOutcomeRules[] = {
               on.failure.answer.meaning.cause == smtp::ReplyCause::kMailboxFull;
      }},
     {OutcomeRule::kPrimaryUnreachable, "primary_unreachable",
-     "a primary is missing from DNS, or refuses the connection", "retried until it expires",
-     DoubtsPrimary<PrimaryDoubt::Kind::kUnreachable>},
+     "a primary is missing from DNS, refuses the connection, or reports a system error",
+     "retried until it expires", DoubtsPrimary<PrimaryDoubt::Kind::kUnreachable>},
     {OutcomeRule::kKnownRecipient, "known_recipient",
      "a primary refuses a listed or verified recipient",
      "deferred until it accepts another recipient of the domain, by default for an hour at most",

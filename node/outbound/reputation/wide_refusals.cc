@@ -28,6 +28,15 @@ constexpr uint32_t kRestorationsMax = 2;
 // A few bad domains can pause a whole next hop, so its other mail is tried soon.
 constexpr uint32_t kQuickTrialsOfNextHop = 8;
 constexpr size_t kEvidenceReplyBytesMax = 300;
+// A filter that refuses part of a mailing also produces short series.
+constexpr size_t kBulkRefusalsToPause = 20;
+
+// What a series of refusals without a delivery says, if one of them concerns only its message.
+enum class RefusalSeries { kNothing, kNextHopFails, kBulkMailIsRefused };
+
+bool NamesMessageOrSender(const smtp::ReplyMeaning& meaning) {
+  return meaning.IsCertainly(ReplyCause::kContent) || meaning.IsCertainly(ReplyCause::kSender);
+}
 
 bool IsAboutSender(ReplyCause cause) {
   return cause == ReplyCause::kSpf || cause == ReplyCause::kSenderDomain;
@@ -83,6 +92,7 @@ struct WideRefusals::Case {
   absl::Time now;
   bool configured = false;
   bool hosted = false;
+  bool narrows_pauses = false;  // Feature::kPauseEvidence.
   std::vector<const Pause*> pauses = {};
 
   LoggedAttempt Attempt() const {
@@ -125,6 +135,21 @@ struct WideRefusals::Case {
     // SourceSelector backs off an address that is deferred.
     return one.answer.code >= 500 || cause == ReplyCause::kRelaying || !task.stream;
   }
+  const RouteSettings& Route() const {
+    return task.policy->RouteFor(task.destination, task.mailer.sender);
+  }
+  RefusalSeries SeriesOf(const smtp::RecipientOutcome& one) const;
+  // It may be about our account, and then the smarthost would refuse the DSN too.
+  bool IsUnclearAtSmarthost(const smtp::RecipientOutcome& one) const {
+    return SeriesOf(one) == RefusalSeries::kNextHopFails && Route().pattern == "*" &&
+           one.phase != smtp::Phase::kRcpt && !NamesMessageOrSender(one.answer.meaning);
+  }
+  bool AcceptsOtherSenders() const {
+    return HasPause([this](const Pause& pause) {
+      return pause.IsOnProbation(now) &&
+             pause.test->passed_sender != SenderDomainOf(task.mailer.sender);
+    });
+  }
   // From how many addresses mail with this refusal is tried; 0: it does not move.
   int AddressesToTry(const smtp::RecipientOutcome& one) const;
   // What the refusal is evidence against. The first rule that applies decides.
@@ -137,7 +162,28 @@ struct WideRefusals::Case {
   }
 };
 
+RefusalSeries WideRefusals::Case::SeriesOf(const smtp::RecipientOutcome& one) const {
+  using enum RefusalSeries;
+  const smtp::ReplyMeaning& meaning = one.answer.meaning;
+  if (!narrows_pauses || one.outcome != OutcomeClass::kPermanent || !one.answer.from_remote ||
+      one.phase < smtp::Phase::kMail || meaning.rule || meaning.cause == ReplyCause::kSize) {
+    return kNothing;
+  }
+  // These have evidence of their own.
+  if (hosted || SuggestsWiderFault(one, configured) || IsUnrecognized(one) ||
+      meaning.cause == ReplyCause::kNoSuchRecipient || (path.pooled && IsAboutAddress(one))) {
+    return kNothing;
+  }
+  const bool refuses_bulk = task.mailer.subqueue.bulk && one.phase > smtp::Phase::kRcpt &&
+                            meaning.scope != smtp::ReplyScope::kMailbox;
+  // Otherwise other mail for that host has other addresses or credentials.
+  const bool speaks_for_hop = configured && !path.pooled && Route().sender.empty() && !Route().lmtp;
+  if (refuses_bulk && (!speaks_for_hop || NamesMessageOrSender(meaning))) return kBulkMailIsRefused;
+  return speaks_for_hop ? kNextHopFails : kNothing;
+}
+
 int WideRefusals::Case::AddressesToTry(const smtp::RecipientOutcome& one) const {
+  if (SeriesOf(one) != RefusalSeries::kNothing) return 0;
   const ReplyCause cause = one.answer.meaning.cause;
   // Where probes can reproduce a refusal, they compare the nodes.
   if (!IsWide(one)) return PathFailureOf(one, task) ? 0 : kNodesPerMessageMax;
@@ -153,6 +199,13 @@ LoggedRefusal::Blames WideRefusals::Case::Blame(const smtp::RecipientOutcome& on
                                                 const command::SourceHistory& history,
                                                 bool is_weak) const {
   using enum LoggedRefusal::Blames;
+  const RefusalSeries series = SeriesOf(one);
+  if (series == RefusalSeries::kBulkMailIsRefused) return kOnlySender;
+  if (series == RefusalSeries::kNextHopFails) {
+    // A working provider may refuse the null sender.
+    const bool is_narrow = NamesMessageOrSender(one.answer.meaning) || task.mailer.sender.empty();
+    return is_narrow || AcceptsOtherSenders() ? kSender : kAllMail;
+  }
   const bool is_address = IsAboutAddress(one);
   // Unrecognized words may be about this node's address, unless another has had them too.
   if (!IsWide(one) && history.blocked().empty() && path.used == path.own &&
@@ -170,11 +223,7 @@ LoggedRefusal::Blames WideRefusals::Case::Blame(const smtp::RecipientOutcome& on
   if (IsAboutSender(one.answer.meaning.cause)) return kSender;
   if (is_address && (history.blocked_size() > 1 || path.addresses.size() > 1)) return kSender;
   if (!one.answer.meaning.certain && !is_weak) return kSender;
-  const bool accepts_others = HasPause([this](const Pause& pause) {
-    return pause.IsOnProbation(now) &&
-           pause.test->passed_sender != SenderDomainOf(task.mailer.sender);
-  });
-  return accepts_others ? kSender : kAllMail;
+  return AcceptsOtherSenders() ? kSender : kAllMail;
 }
 
 WideRefusals::Case WideRefusals::CaseOf(const AttemptTask& task,
@@ -182,6 +231,7 @@ WideRefusals::Case WideRefusals::CaseOf(const AttemptTask& task,
   Case of{task, report, env_.policy.Current(), path_of_(task), env_.clock.Now()};
   of.configured = ReplyContextOf(*task.policy, task.destination, task.mailer.sender).configured;
   of.hosted = task.policy->Hosted(task.destination) != nullptr;
+  of.narrows_pauses = env_.level.Has(Feature::kPauseEvidence);
   of.pauses = PausesOnPath(*of.policy, of.path, task.mailer);
   return of;
 }
@@ -216,6 +266,9 @@ std::optional<WideFacts> WideRefusals::Observe(const AttemptTask& task,
     WideFacts facts = of.FactsOn(one.answer.meaning.cause);
     facts.is_paused = true;
     return facts;
+  }
+  for (size_t i = 0; i < report.outcomes.size(); ++i) {
+    if (of.SeriesOf(report.outcomes[i]) != RefusalSeries::kNothing) return ObserveRefusal(of, i);
   }
   const bool is_moved = task.source && !task.source->is_local && !task.source->is_shaped();
   if (!is_moved || !report.destination_failed || report.outcomes.front().answer.from_remote) {
@@ -285,8 +338,10 @@ std::optional<WideFacts> WideRefusals::ObserveRefusal(const Case& of, size_t pos
   const bool on_probation = of.HasPause([&](const Pause& pause) {
     return pause.test->cause == cause && pause.IsOnProbation(of.now);
   });
-  if (!is_wide && !facts.moves && !facts.is_paused && !on_probation) return std::nullopt;
-  facts.is_suspected = on_probation || (!refusal.sender_works &&
+  const bool doubts_hop = of.IsUnclearAtSmarthost(one) && !refusal.hop_works;
+  if (!is_wide && !doubts_hop && !facts.moves && !facts.is_paused && !on_probation)
+    return std::nullopt;
+  facts.is_suspected = on_probation || ((doubts_hop || !refusal.sender_works) &&
                                         of.now < std::max(first, of.LastEnd()) + kDeferralMax);
   facts.ran_out_of_addresses = !was_settled && history.settled();
   return facts;
@@ -302,12 +357,17 @@ LoggedRefusal WideRefusals::Describe(const Case& of, size_t position,
   refusal.reply = EvidenceText(one.answer);
   const std::string& mailbox = of.task.recipients[position].recipient.mailbox;
   if (one.phase >= smtp::Phase::kRcpt) refusal.mailbox = mailbox;
+  const RefusalSeries series = of.SeriesOf(one);
+  // Such a series pauses nothing less than the next hop.
+  refusal.destination_works = refusal.sender_works = series == RefusalSeries::kNextHopFails;
   refusal.is_weak =
-      !of.IsWide(one) && successes_.Last({.mailbox = mailbox}) == absl::InfinitePast();
+      series != RefusalSeries::kNothing
+          ? one.phase == smtp::Phase::kRcpt
+          : !of.IsWide(one) && successes_.Last({.mailbox = mailbox}) == absl::InfinitePast();
   const bool is_address = IsAboutAddress(one);
   refusal.hop_works = (is_address && one.answer.meaning.scope == smtp::ReplyScope::kDomain) ||
                       (refusal.is_weak && !of.configured) || !of.IsFromPreferredHost();
-  if (is_address || of.path.pooled) {
+  if (is_address || of.path.pooled || series == RefusalSeries::kBulkMailIsRefused) {
     refusal.stream = mailer.subqueue.stream.empty() ? kNoStream : mailer.subqueue.stream;
   }
   refusal.blames = of.Blame(one, history, refusal.is_weak);
@@ -369,7 +429,10 @@ bool WideRefusals::FollowEvidence(const Case& of, const LoggedRefusal& refusal) 
     return true;
   }
   const std::optional<RefusalLog::Finding> found = log_.Explain(refusal, of.LastEnd());
-  if (!found) return is_paused;
+  const bool is_bulk = std::ranges::any_of(of.report.outcomes, [&of](const auto& one) {
+    return of.SeriesOf(one) == RefusalSeries::kBulkMailIsRefused;
+  });
+  if (!found || (is_bulk && found->messages < kBulkRefusalsToPause)) return is_paused;
   const PausedMail& mail = found->mail;
   const std::string whose = mail.source + mail.sender;
   Begin(of, mail,

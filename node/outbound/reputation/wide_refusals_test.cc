@@ -57,7 +57,7 @@ class WideRefusalsTest : public ::testing::Test {
     task->policy = policy_.Current();
     return task;
   }
-  // `text` is that of a 550 to RCPT; empty for a delivery.
+  // `text` is that of a 550 in `phase_`; empty for a delivery.
   std::string Attempt(const Task& task, const std::string& text) {
     clock_.Advance(absl::Milliseconds(1));
     AttemptReport report;
@@ -69,9 +69,9 @@ class WideRefusalsTest : public ::testing::Test {
       smtp::ReceivedReply reply;
       reply.code = 550;
       reply.lines = {text};
-      const smtp::Answer answer = smtp::RemoteRefusal(smtp::Phase::kRcpt, reply);
-      const smtp::Refusal refusal = smtp::JudgeRefusal(smtp::Phase::kRcpt, answer, {});
-      one = {refusal.outcome, smtp::Phase::kRcpt, answer, refusal.about, refusal.elsewhere};
+      const smtp::Answer answer = smtp::RemoteRefusal(phase_, reply);
+      const smtp::Refusal refusal = smtp::JudgeRefusal(phase_, answer, {});
+      one = {refusal.outcome, phase_, answer, refusal.about, refusal.elsewhere};
     }
     trials_.OnDone(*task, report);
     AttemptFacts facts(report);
@@ -113,6 +113,7 @@ class WideRefusalsTest : public ::testing::Test {
   std::map<std::string, RecordRow> rows_;
   std::string remote_ = "mx.test [192.0.2.25]:25";
   uint64_t messages_ = 0;
+  smtp::Phase phase_ = smtp::Phase::kRcpt;
   NextHops next_hops_;
   MailPath path_{"", "mx.test"};
   const PathLookup path_of_ = [this](const AttemptTask& task) {
@@ -314,6 +315,71 @@ TEST_F(WideRefusalsTest, AResumedPauseNeedsNewEvidence) {
   EXPECT_EQ(InForce(), "");
   Refuse(1);
   EXPECT_EQ(InForce(), "[a.test]");
+}
+
+TEST_F(WideRefusalsTest, ALongSeriesOfRefusedContentPausesOnlyBulkMail) {
+  constexpr char kLink[] = "Message rejected: URL example.com is listed in Spamhaus DBL";
+  level_.Agree(5);
+  phase_ = smtp::Phase::kFinalDot;
+  Refuse(30, "a.test", kLink);
+  for (int i = 1; i <= 40; ++i) {
+    const Task task = Mail();
+    task->mailer.subqueue.stream = "news";
+    task->mailer.subqueue.bulk = true;
+    ASSERT_EQ(Attempt(task, i == 20 ? "" : kLink), i < 40 ? "final" : "deferred") << i;
+  }
+  EXPECT_EQ(TheOnlyPause().mail.sender, "@shop.test");
+  EXPECT_EQ(TheOnlyPause().mail.stream, "news");
+}
+
+class SmarthostRefusalsTest : public WideRefusalsTest {
+ protected:
+  SmarthostRefusalsTest() {
+    level_.Agree(5);
+    phase_ = smtp::Phase::kFinalDot;
+    settings_ = ReadPolicy(R"(routes { destination: "*" next_hop: "[mx.test]" })").settings;
+    Commit();
+  }
+};
+
+TEST_F(SmarthostRefusalsTest, RefusalsInThreeDomainsPauseItWithoutABounce) {
+  for (const char* text : {"Your account has been suspended due to non-payment", "Over quota",
+                           "Your subscription has ended", "Poor reputation", kForeignReply}) {
+    for (const char* domain :
+         {"a.test", "a.test", "a.test", "a.test", "a.test", "b.test", "c.test"}) {
+      ASSERT_EQ(InForce(), "") << text;
+      ASSERT_EQ(Attempt(Mail(domain), text), "deferred") << text;
+    }
+    ASSERT_EQ(InForce(), "[next hop mx.test]") << text;
+    clock_.Advance(absl::Hours(5));
+  }
+}
+
+TEST_F(SmarthostRefusalsTest, OneRefusalIsFinalAfterADeliveryOrAnHour) {
+  const Task refuted = Mail(), idle = Mail();
+  EXPECT_EQ(Attempt(refuted, kForeignReply), "deferred");
+  Attempt(Mail("b.test"), "");
+  EXPECT_EQ(Attempt(refuted, kForeignReply), "final");
+  EXPECT_EQ(Attempt(idle, kForeignReply), "deferred");
+  clock_.Advance(absl::Hours(1));
+  EXPECT_EQ(Attempt(idle, kForeignReply), "final");
+}
+
+TEST_F(SmarthostRefusalsTest, WordsAboutTheContentNeedFiveSenders) {
+  for (int i = 0; i <= 20; ++i) {
+    const Task task = Mail(format("d{}.test", i));
+    task->mailer.sender = format("ann@s{}.test", i / 5);
+    ASSERT_EQ(Attempt(task, "Rejected as spam"), i < 20 ? "final" : "deferred") << i;
+  }
+  EXPECT_EQ(InForce(), "[next hop mx.test]");
+}
+
+TEST_F(SmarthostRefusalsTest, RepliesToRcptNeedTenDomains) {
+  phase_ = smtp::Phase::kRcpt;
+  for (int i = 1; i <= 10; ++i)
+    ASSERT_EQ(Attempt(Mail(format("d{}.test", i)), "Account suspended"),
+              i < 10 ? "final" : "deferred");
+  EXPECT_EQ(InForce(), "[next hop mx.test]");
 }
 
 }  // namespace

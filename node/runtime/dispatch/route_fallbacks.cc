@@ -43,9 +43,10 @@ HopFailure HopFailureOfReply(const smtp::RecipientOutcome& failure, const RouteS
   if (failure.phase == smtp::Phase::kRcpt || (!is_at_mail && !is_provider)) return kNo;
   // A provider does not have the recipient's mailbox, so it speaks of ours.
   const smtp::ReplyCause said = meaning.row == nullptr ? kUnknown : meaning.row->cause;
-  if ((said == kMailboxDisabled || said == kMailboxFull) && (is_at_mail || route.login))
+  if (said == kMailboxDisabled || (said == kMailboxFull && (is_at_mail || route.login)))
     return is_provider ? kYes : kPerhaps;
-  return meaning.certain && meaning.cause != kServer ? kNo : kPerhaps;
+  const bool may_be_ours = meaning.cause == kServer || said == kMailboxFull;
+  return meaning.certain && !may_be_ours ? kNo : kPerhaps;
 }
 
 const RouteSettings& RouteOfTask(const AttemptTask& task) {

@@ -13,7 +13,6 @@ HopFailure FailureOfLine(smtp::Phase phase, std::string_view line,
   RouteSettings route;
   route.pattern = "*";
   route.kind = kind;
-  route.login.emplace();
   const smtp::ReplyFacts reply = smtp::RecordedReply(line);
   smtp::RecipientOutcome failure;
   failure.phase = phase;
@@ -49,6 +48,7 @@ TEST(RouteFallbacksTest, AReplyThatMayConcernOneMessageNeedsMoreEvidence) {
   using enum smtp::Phase;
   for (const auto& [phase, reply] : {std::pair(kRcpt, "554 5.7.1 Relay access denied"),
                                      {kMail, "550 No"},
+                                     {kFinalDot, "552 5.2.2 Mailbox over quota"},
                                      {kFinalDot, "451 4.3.0 Internal error"}})
     EXPECT_EQ(FailureOfLine(phase, reply), HopFailure::kPerhaps) << reply;
 }

@@ -26,6 +26,10 @@ std::string InWords(const RouteSettings& route, LoginEnd end, std::string_view a
       return format("{}:{} rejected SMTP AUTH for {} ({}); {}", route.host, route.port,
                     route.login->user, answer, meaning.explanation->advice);
     }
+    if (meaning.cause == smtp::ReplyCause::kClientAddress) {
+      return format("{}:{} rejected SMTP AUTH for {} ({}); allow this node's IP address there",
+                    route.host, route.port, route.login->user, answer);
+    }
     return format(
         "{}:{} rejected SMTP AUTH for {} ({}); update the password with `holdfast secret set {}`",
         route.host, route.port, route.login->user, answer, route.login->password_secret);

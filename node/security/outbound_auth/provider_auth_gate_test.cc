@@ -79,6 +79,11 @@ TEST_F(ProviderAuthGateTest, OneFindsOutAndTheOthersGoOnWithWhatItHeard) {
   EXPECT_TRUE(watch_.TakeUpdates().empty());
 }
 
+TEST_F(ProviderAuthGateTest, ARefusedAddressIsNotBlamedOnThePassword) {
+  Leave(Enter(), LoginEnd::kRefused, "525 5.7.1 Unauthorized IP address");
+  EXPECT_TRUE(Enter().Text().ends_with("allow this node's IP address there"));
+}
+
 TEST_F(ProviderAuthGateTest, ARefusalHoldsForAMinuteOfTheWholeCluster) {
   nodes_ = 3;
   const Attempt& first = Enter();

@@ -141,6 +141,18 @@ def one_deferral_is_no_outage(reply):
         expect_equal(state(world), "up", "the working primary")
 
 
+def a_full_disk_is_an_outage(verb):
+    users = ["ann@a.test", "bob@a.test", "eve@a.test"]
+    with serving(users, 'down_after: "2s" probe_interval: "1s" return_guard: "1s"') as (world, host):
+        host.answers = {verb: "552 5.3.1 Insufficient system storage"}
+        for user in users:
+            send(world, user, user[:3])
+        cases.wait_until(lambda: state(world) == "down", SECONDS, "the primary is down", 0.2)
+        host.answers = {}
+        world.node.cli("queue", "retry", "--all")
+        host.wait_for(["ann", "bob", "eve"])
+
+
 def verification_reads_replies():
     expected = {"550 sorry, no mailbox here by that name (#5.1.1 - chkusr)": 550, "550 Unrouteable address": 550,
                 "550 No such person at this address.": 550, "550 #5.1.0 Address rejected.": 550, "550 Wer?": 550,
@@ -212,6 +224,8 @@ def main():
     counter.run("a full mailbox after a restart pauses nothing", refused_after_a_restart, 0, 0, 1)
     counter.run("a deferred sender is no outage", one_deferral_is_no_outage, BAD_SENDER)
     counter.run("one failed lookup is no outage", one_deferral_is_no_outage, LOOKUP_FAILS)
+    for verb in ("MAIL", "RCPT", "DOT"):
+        counter.run(f"a full disk at {verb} is an outage", a_full_disk_is_an_outage, verb)
     counter.run("verification refuses only unknown recipients", verification_reads_replies)
     for seed in range(options.seed, options.seed + options.seeds):
         counter.run(f"like Postfix, seed {seed}", like_postfix, seed)

@@ -111,6 +111,12 @@ def a_refusing_provider(two, verb, reply):
     return f"fallback after {seconds:.0f} s, back after {back:.0f} s"
 
 
+def an_ended_subscription_bounces_nothing(two):
+    two.first.answers = {"DOT": "550 5.7.0 Your subscription has ended"}
+    two.arrive(two.second, [one for number in range(18) for one in two.send(1, domain=f"far{number}.example")])
+    two.expect_return(needs_mail=True)
+
+
 def an_unanswered_dot_and_paused_mail_wait_for_the_first(two):
     two.first.answers = {"DOT": scripted_smtp.HANG_UP}
     doubtful = two.send(1)
@@ -176,7 +182,7 @@ def main():
         two = Providers(stack)
         for case in (a_refused_recipient_stays_with_the_first, an_unreachable_provider,
                      an_unanswered_dot_and_paused_mail_wait_for_the_first, a_primary_has_a_second_host,
-                     mail_returns_while_the_fallback_is_down):
+                     mail_returns_while_the_fallback_is_down, an_ended_subscription_bounces_nothing):
             counter.run(case.__name__.replace("_", " "), case, two)
         for verb, reply in (("AUTH", "535 5.7.8 Authentication failed"), ("MAIL", "550 5.7.1 Account suspended"),
                             ("DOT", "550 5.4.5 Daily user sending limit exceeded"), ("DOT", "451 Unclear")):
