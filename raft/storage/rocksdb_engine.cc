@@ -219,6 +219,18 @@ bool ReplaysSyncedWrites(const Engine& engine,
   return number.ok() && *number && DecodeNumber(**number).value_or(0) >= synced;
 }
 
+// Until the first flush, the identity is only in the write-ahead log. The witness distinguishes
+// the loss of that log from a creation that never finished.
+absl::Status CheckIdentityKept(Engine& engine) {
+  const auto identity = engine.Get(engine.meta, MetaKey(MetaKind::kIdentity));
+  if (!identity.ok() || *identity) return absl::OkStatus();
+  const absl::StatusOr<uint64_t> synced = ReadWitness(*engine.env, engine.directory);
+  if (synced.ok() ? *synced == 0 : !absl::IsDataLoss(synced.status())) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kDataLoss,
+                    "the store {} is empty: it has lost acknowledged data and must not vote",
+                    engine.directory);
+}
+
 absl::Status OpenFailure(const rocksdb::Status& status, const std::string& directory) {
   // RocksDB has no code of its own for its lock file ("While lock file: .../LOCK: ...").
   if (status.IsIOError() && status.ToString().find("/LOCK") != std::string::npos) {
@@ -379,6 +391,7 @@ absl::StatusOr<std::shared_ptr<Engine>> OpenEngine(const StoreOptions& options, 
   engine->log = handles[2];
   engine->body = handles[3];
   engine->state = handles[4];
+  if (!create) HOLDFAST_RETURN_IF_ERROR(CheckIdentityKept(*engine));
   engine->opened->store(true, std::memory_order_release);
   return engine;
 }

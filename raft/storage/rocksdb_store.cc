@@ -157,14 +157,6 @@ absl::Status RocksDbStore::Load() {
       engine_->Get(engine_->meta, MetaKey(MetaKind::kIdentity));
   HOLDFAST_RETURN_IF_ERROR(identity.status());
   if (!*identity) {
-    // Until the first flush, the identity is only in the write-ahead log.
-    const absl::StatusOr<uint64_t> synced = ReadWitness(*engine_->env, options_.directory);
-    if (synced.ok() ? *synced > 0 : absl::IsDataLoss(synced.status())) {
-      return MakeStatus(absl::StatusCode::kDataLoss,
-                        "the store {} is empty, but was in use: it has lost acknowledged data and "
-                        "must not vote",
-                        options_.directory);
-    }
     return MakeStatus(absl::StatusCode::kNotFound, "the store {} was not completely initialized",
                       options_.directory);
   }
