@@ -37,7 +37,7 @@ import mail_run
 import netns
 import perf
 from bench_rows import Row
-from campaign_relays import POSTFIX, Nodes, SigningPostfix
+from campaign_relays import POSTFIX, Nodes, SigningPostfix, Survivors
 from relays import DNS_TTL_SECONDS, proc_numbers
 
 BODIES = 64
@@ -48,7 +48,7 @@ WARM_UP_MESSAGES = 100
 REASONS_SHOWN = 5
 WIDTH = 32
 HEADER = (f"{'':{WIDTH}}  messages/s  CPU us/message  memory MiB  peer KiB/message  disk KiB/message  handshakes  "
-          "resumed  deferred")
+          "resumed  deferred  busiest apply us")
 
 Relay = Nodes | SigningPostfix
 
@@ -63,11 +63,12 @@ class Figures:
     handshakes: float
     resumed: float
     deferred: float
+    apply_us: float  # Of the node whose apply thread is busiest. That thread limits the cluster.
 
     def row(self, title: str) -> str:
         return (f"{title:{WIDTH}}  {self.rate:10.0f}  {self.cpu_us:14.0f}  {self.memory_mib:10.0f}  "
                 f"{self.peer_kib:16.1f}  {self.disk_kib:16.1f}  {self.handshakes:10.0f}  {self.resumed:7.0f}  "
-                f"{self.deferred:8.0f}")
+                f"{self.deferred:8.0f}  {self.apply_us:16.0f}")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -139,6 +140,7 @@ class Campaign:
             with self._sink(self._bad_percent) as sink:
                 load = sink.directory / "load.txt"
                 sent, written = relay.peer_bytes(), proc_numbers(relay.pids(), "io", "write_bytes")
+                applied = apply_seconds(relay)
                 with contextlib.ExitStack() as watches:
                     stacks = watches.enter_context(perf.Stacks(relay.pids())) if profile else None
                     meter = watches.enter_context(cpu.Meter(relay.pids))
@@ -149,11 +151,12 @@ class Campaign:
                     seconds = time.monotonic() - begin
                     cases.wait_until(relay.drained, 120, "the queue is empty")
                 written = proc_numbers(relay.pids(), "io", "write_bytes") - written
+                busiest = max(now - before for now, before in zip(apply_seconds(relay), applied))
                 threads = {part: spent * 1e6 / count for part, spent in meter.seconds.items()}
                 counts, deferrals = sink.stop(), relay.deferrals()
                 figures = Figures(count / seconds, sum(threads.values()), relay.memory_mib(),
                                   (relay.peer_bytes() - sent) / count / 1024, written / count / 1024,
-                                  counts["handshakes"], counts["resumed"], deferrals.total())
+                                  counts["handshakes"], counts["resumed"], deferrals.total(), busiest * 1e6 / count)
                 # Mail for a mistyped domain is deferred until a second node agrees.
                 faults = [f"{times} deferred: {why}" for why, times in deferrals.most_common()
                           if "mistyped" not in why][:REASONS_SHOWN]
@@ -164,6 +167,11 @@ class Campaign:
                 if load.exists() and not holdfast_bench.account([load], [sink.record])["clean"]:
                     faults.append("messages were lost or changed")
         return Result(figures, threads, faults, stacks.text if stacks else "")
+
+
+def apply_seconds(relay: Relay) -> list[float]:
+    """For each process, so far."""
+    return [cpu.by_part([pid]).get("hf-apply", 0.0) for pid in relay.pids()]
 
 
 def arrival_faults(addresses: list[str], record: str, counts: dict[str, int], bad: int = 0) -> list[str]:
@@ -197,7 +205,8 @@ def candidates(options: argparse.Namespace, zone: dict[str, dns_responder.Answer
     if options.bad_addresses:
         return bench_rows.select(rows[-1:], options)
     if options.peer_tls:
-        rows.append(Row("peer-tls", "three nodes, peer TLS", lambda: Nodes(3, zone, peer_tls=True)))
+        rows += [Row("peer-tls", "three nodes, peer TLS", lambda: Nodes(3, zone, peer_tls=True)),
+                 Row("one-down", "two of three, peer TLS", lambda: Survivors(3, zone, peer_tls=True))]
     if options.uncompressed:
         rows += [Row("one-uncompressed", "one node, uncompressed", lambda: Nodes(1, zone, compress=False)),
                  Row("three-uncompressed", "three nodes, uncompressed", lambda: Nodes(3, zone, compress=False))]

@@ -117,6 +117,16 @@ class Nodes(relays.Signing):
         return sum(map(int, re.findall(r"bytes_sent:(\d+)", sockets)))
 
 
+class Survivors(Nodes):
+    """A cluster whose last node has been killed."""
+
+    def configure(self) -> None:
+        super().configure()
+        self.nodes[-1].kill()
+        self.nodes, self.ports = self.nodes[:-1], self.ports[:-1]
+        self._owner.wait_spread()
+
+
 class SigningPostfix(relays.Postfix):
     """Postfix with OpenDKIM as its milter."""
 
