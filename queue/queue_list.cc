@@ -9,7 +9,6 @@
 #include "queue/state/keys.h"
 #include "queue/state/ledger.h"
 #include "queue/state/queue_state.h"
-#include "queue/state/row_bodies.h"
 #include "queue/state/rows.h"
 #include "queue/view_token.h"
 
@@ -492,14 +491,6 @@ absl::StatusOr<std::vector<QueueId>> ListStaleSubmissions(const TablesReader& re
     range.from = ChunksOf(parts->queue_id).to;
   }
   return ids;
-}
-
-absl::Status VisitLiveBodies(const TablesReader& reader,
-                             const std::function<bool(const BodyRef&)>& visitor) {
-  bool wants_more = true;
-  HOLDFAST_RETURN_IF_ERROR(
-      VisitRowBodies(reader, [&](const BodyRef& body) { return wants_more = visitor(body); }));
-  return wants_more ? absl::OkStatus() : absl::CancelledError("ended by the visitor");
 }
 
 absl::StatusOr<std::vector<rows::AuditRow>> ListAudit(const TablesReader& reader, size_t max) {

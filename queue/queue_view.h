@@ -194,11 +194,6 @@ absl::StatusOr<DoubtCounts> CountInDoubt(const TablesReader& reader, const Attem
 absl::StatusOr<std::vector<QueueId>> ListStaleSubmissions(const TablesReader& reader,
                                                           absl::Time older_than, size_t max);
 
-// Every body that is alive, for snapshots. OK when all were seen, kCancelled when the visitor said
-// false.
-absl::Status VisitLiveBodies(const TablesReader& reader,
-                             const std::function<bool(const BodyRef&)>& visitor);
-
 // Newest first, at most `max`.
 absl::StatusOr<std::vector<rows::AuditRow>> ListAudit(const TablesReader& reader, size_t max);
 // The newest line about a message that an operator or the policy ended, as long as it is kept.

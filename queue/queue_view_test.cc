@@ -5,6 +5,7 @@
 #include <set>
 
 #include "queue/state/keys.h"
+#include "queue/state/row_bodies.h"
 #include "queue/testing/test_queue.h"
 
 namespace holdfast::queue {
@@ -148,13 +149,11 @@ TEST(QueueViewTest, StaleSubmissionsAndLiveBodiesAreFound) {
             (std::vector<QueueId>{TestId(5), TestId(6)}));
   EXPECT_EQ(ListStaleSubmissions(queue.tables(), AtSecond(1), 1)->size(), 1u);
   size_t bodies = 0;
-  EXPECT_TRUE(VisitLiveBodies(queue.tables(), [&bodies](const BodyRef&) {
+  EXPECT_TRUE(VisitRowBodies(queue.tables(), [&bodies](const BodyRef&) {
                 ++bodies;
                 return true;
               }).ok());
   EXPECT_EQ(bodies, 8u);
-  EXPECT_EQ(VisitLiveBodies(queue.tables(), [](const BodyRef&) { return false; }).code(),
-            absl::StatusCode::kCancelled);
 }
 
 // Nodes number their attempts alike: only number, node and life together name one.

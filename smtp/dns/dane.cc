@@ -61,7 +61,7 @@ std::shared_ptr<const HostDemand> DemandOf(const DaneHost& host, const TlsaAnswe
   HostDemand demand;
   demand.whose = host.host;
   demand.by = "DANE";
-  if (answer.status == DnsStatus::kFailed || answer.status == DnsStatus::kBogus) {
+  if (IsUnknown(answer.status)) {
     // RFC 7672 2.1.3: a failed lookup must not count as absence, or an attacker who blocks the
     // answer could downgrade the connection.
     demand.kind = HostDemand::Kind::kNothingWillDo;

@@ -71,12 +71,9 @@ std::string ZoneOfAnchors(std::string_view file_text) {
 
 DnssecFinding FindingOf(const DnssecEvidence& evidence) {
   using enum DnssecFinding::State;
-  const auto is_answer = [](DnsStatus status) {
-    return status != DnsStatus::kFailed && status != DnsStatus::kBogus;
-  };
-  const bool good = is_answer(evidence.validated) && (evidence.secure || !evidence.must_be_signed);
+  const bool good = !IsUnknown(evidence.validated) && (evidence.secure || !evidence.must_be_signed);
   if (good) return {kWorks, ""};
-  if (!is_answer(evidence.believed)) return {};
+  if (IsUnknown(evidence.believed)) return {};
   return {kBroken, evidence.why.empty() ? "the responses have no signatures" : evidence.why};
 }
 

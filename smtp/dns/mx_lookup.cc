@@ -17,7 +17,7 @@ using DemandPtr = std::shared_ptr<const HostDemand>;
 // An alias is never the apex of a zone, so its parent name is in the same zone.
 asio::awaitable<bool> IsAliasKnownUnsigned(Resolver* resolver, std::string alias) {
   const NameAnswer parent = co_await resolver->LookupNs(alias.substr(alias.find('.') + 1));
-  const bool answered = parent.status != DnsStatus::kFailed && parent.status != DnsStatus::kBogus;
+  const bool answered = !IsUnknown(parent.status);
   co_return answered && !parent.secure && parent.canonical_name.empty();
 }
 

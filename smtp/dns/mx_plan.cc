@@ -20,10 +20,6 @@ constexpr EnhancedCode kDirectoryFailed{4, 4, 3};  // Directory server failure
 
 constexpr uint16_t kSmtpPort = 25;
 
-bool IsUnknown(DnsStatus status) {
-  return status == DnsStatus::kFailed || status == DnsStatus::kBogus;
-}
-
 }  // namespace
 
 const char* DeniedReason(const IpAddress& address) {

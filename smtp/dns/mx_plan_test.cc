@@ -21,6 +21,15 @@ using testing::UnorderedElementsAre;
 
 IpAddress Ip(const char* text) { return IpAddress::Parse(text).value(); }
 
+// Next hops of the policy: "relay.example" and "[relay.example]".
+Route ViaMx(const char* domain, uint16_t port) {
+  return {Route::Kind::kMx, domain, {}, port, true};
+}
+Route ViaHost(const char* host, uint16_t port) {
+  if (IpAddress::Parse(host)) return {Route::Kind::kAddress, "", Ip(host), port, true};
+  return {Route::Kind::kHost, host, {}, port, true};
+}
+
 // A small DNS in memory: absent names do not exist.
 struct Zone {
   std::map<std::string, MxAnswer> mx;
@@ -347,9 +356,9 @@ TEST(MxPlanTest, AnExplicitRouteIsPermission) {
   MxPlanOptions options;
   options.own_names = {"inside.example"};
   options.own_addresses = {Ip("127.0.0.1")};
-  EXPECT_THAT(Places(Plan(zone, *ParseRoute("[inside.example]:2526", "d.example", 25), options)),
+  EXPECT_THAT(Places(Plan(zone, ViaHost("inside.example", 2526), options)),
               ElementsAre("127.0.0.1:2526"));
-  EXPECT_THAT(Places(Plan(zone, *ParseRoute("[127.0.0.1]:2526", "d.example", 25), options)),
+  EXPECT_THAT(Places(Plan(zone, ViaHost("127.0.0.1", 2526), options)),
               ElementsAre("127.0.0.1:2526"));
 }
 
@@ -357,8 +366,7 @@ TEST(MxPlanTest, ASmarthostHasMxHostsToo) {
   Zone zone;
   zone.Mx("relay.example", {{10, "r1.example"}});
   zone.Host("r1.example", {"10.0.0.1"});
-  EXPECT_THAT(Places(Plan(zone, *ParseRoute("relay.example", "d.example", 587))),
-              ElementsAre("10.0.0.1:587"));
+  EXPECT_THAT(Places(Plan(zone, ViaMx("relay.example", 587))), ElementsAre("10.0.0.1:587"));
 }
 
 // A smarthost's domain may have this cluster among its MX hosts.
@@ -370,7 +378,7 @@ TEST(MxPlanTest, TheMxHostsOfARouteAreLookedThroughForOurselves) {
   zone.Host("r3.example", {"192.0.2.3"});
   MxPlanOptions options;
   options.own_names = {"us.example"};
-  const Route route = *ParseRoute("relay.example", "d.example", 25);
+  const Route route = ViaMx("relay.example", 25);
   EXPECT_THAT(Hosts(Plan(zone, route, options)), ElementsAre("r1.example"));
   options.own_names.clear();
   options.own_addresses = {Ip("192.0.2.2")};
@@ -380,7 +388,7 @@ TEST(MxPlanTest, TheMxHostsOfARouteAreLookedThroughForOurselves) {
   ExpectFailure(loop, false, 451, {4, 4, 6});
   EXPECT_THAT(loop.failure->text, HasSubstr("the route to relay.example leads back"));
   // On a port of its own there is another program.
-  EXPECT_THAT(Hosts(Plan(zone, *ParseRoute("relay.example", "d.example", 10025), options)),
+  EXPECT_THAT(Hosts(Plan(zone, ViaMx("relay.example", 10025), options)),
               ElementsAre("r1.example", "us.example", "r3.example"));
 }
 
@@ -389,8 +397,8 @@ TEST(MxPlanTest, ARouteToOurOwnListenerWaitsForWhoeverWroteIt) {
   zone.Host("inside.example", {"127.0.0.1"});
   MxPlanOptions options;
   options.own_listeners = {{Ip("127.0.0.1"), 2525}};
-  for (const char* next_hop : {"[127.0.0.1]:2525", "[inside.example]:2525"}) {
-    const RoutePlan plan = Plan(zone, *ParseRoute(next_hop, "d.example", 25), options);
+  for (const char* next_hop : {"127.0.0.1", "inside.example"}) {
+    const RoutePlan plan = Plan(zone, ViaHost(next_hop, 2525), options);
     ExpectFailure(plan, false, 451, {4, 4, 6});
     EXPECT_TRUE(plan.failure->leads_back);
   }
@@ -402,14 +410,13 @@ TEST(MxPlanTest, TheHostOfARouteIsFoundInTheHostsFileFirst) {
   MxPlanOptions options;
   options.addresses_in_hosts_file = {Ip("127.0.0.9"), Ip("2001:db8::9")};
   std::vector<std::string> asked;
-  EXPECT_THAT(Places(Plan(zone, *ParseRoute("[relay]", "d.example", 25), options, 1, &asked)),
+  EXPECT_THAT(Places(Plan(zone, ViaHost("relay", 25), options, 1, &asked)),
               ElementsAre("[2001:db8::9]:25", "127.0.0.9:25"));
   EXPECT_TRUE(asked.empty());
   // What the file has for another family than ours is no answer.
   options.addresses_in_hosts_file = {Ip("2001:db8::9")};
   options.use_ipv6 = false;
-  EXPECT_THAT(Places(Plan(zone, *ParseRoute("[relay]", "d.example", 25), options)),
-              ElementsAre("192.0.2.1:25"));
+  EXPECT_THAT(Places(Plan(zone, ViaHost("relay", 25), options)), ElementsAre("192.0.2.1:25"));
 }
 
 TEST(MxPlanTest, ASmarthostsMxRecordsGoBeforeTheHostsFile) {
@@ -418,7 +425,7 @@ TEST(MxPlanTest, ASmarthostsMxRecordsGoBeforeTheHostsFile) {
   zone.Host("r1.example", {"192.0.2.1"});
   MxPlanOptions options;
   options.addresses_in_hosts_file = {Ip("192.0.2.9")};
-  const Route route = *ParseRoute("relay.example", "d.example", 25);
+  const Route route = ViaMx("relay.example", 25);
   EXPECT_THAT(Places(Plan(zone, route, options)), ElementsAre("192.0.2.1:25"));
   // Where DNS has none, or knows nothing at all, a person has said where that host is.
   for (const DnsStatus status : {DnsStatus::kNoData, DnsStatus::kNxDomain, DnsStatus::kFailed}) {
@@ -442,14 +449,12 @@ TEST(MxPlanTest, TheHostOfARouteMayHaveAnAddressAlthoughItsMxLookupDeniesIt) {
   Zone zone;
   zone.MxStatus("mailpit", DnsStatus::kNxDomain);
   zone.Host("mailpit", {"10.0.0.1"});
-  EXPECT_THAT(Places(Plan(zone, *ParseRoute("mailpit", "d.example", 1025))),
-              ElementsAre("10.0.0.1:1025"));
+  EXPECT_THAT(Places(Plan(zone, ViaMx("mailpit", 1025))), ElementsAre("10.0.0.1:1025"));
 }
 
 TEST(MxPlanTest, AMistypedRouteIsNeverPermanent) {
-  ExpectFailure(Plan(Zone(), *ParseRoute("relay.exmaple", "d.example", 25)), false, 451, {4, 1, 2});
-  ExpectFailure(Plan(Zone(), *ParseRoute("[relay.exmaple]", "d.example", 25)), false, 451,
-                {4, 4, 4});
+  ExpectFailure(Plan(Zone(), ViaMx("relay.exmaple", 25)), false, 451, {4, 1, 2});
+  ExpectFailure(Plan(Zone(), ViaHost("relay.exmaple", 25)), false, 451, {4, 4, 4});
 }
 
 TEST(MxPlanTest, AddressLiteralsNeedThePolicysLeave) {

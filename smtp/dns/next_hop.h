@@ -42,11 +42,6 @@ struct Route {
 // literal that is no IP address.
 std::optional<Route> RouteByDestination(std::string_view destination);
 
-// Reads "mx", "example.net", "[mail.example]", "[192.0.2.1]:2526". `destination` fills in for
-// "mx". `port` is the default where the text has none. nullopt: malformed.
-std::optional<Route> ParseRoute(std::string_view next_hop, std::string_view destination,
-                                uint16_t port);
-
 // One place to connect to.
 struct NextHop {
   std::string host;  // The MX host's name, for SNI, logs and DSNs; "[192.0.2.1]" for an address.

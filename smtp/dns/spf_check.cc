@@ -39,10 +39,6 @@ bool IsMailDomain(std::string_view domain) {
   }
 }
 
-bool Failed(DnsStatus status) {
-  return status == DnsStatus::kFailed || status == DnsStatus::kBogus;
-}
-
 SpfResult ByQualifier(char qualifier) {
   switch (qualifier) {
     case '-':
@@ -112,7 +108,7 @@ absl::Status Run::CountLookup() {
 
 template <typename Record>
 absl::Status Run::Count(const DnsAnswer<Record>& answer, std::string_view name) {
-  if (Failed(answer.status)) return NoAnswer(name);
+  if (IsUnknown(answer.status)) return NoAnswer(name);
   if (answer.status == DnsStatus::kOk || ++void_lookups_ <= kVoidLookupsMax) {
     return absl::OkStatus();
   }
@@ -124,7 +120,7 @@ absl::Status Run::Count(const DnsAnswer<Record>& answer, std::string_view name) 
 Run::Match Run::HasAddress(const std::string& name, const SpfTerm& term) {
   const AddressAnswer* const answer = dns_.Addresses(name, query_.client);
   if (answer == nullptr) return false;
-  if (Failed(answer->status)) return NoAnswer(name);
+  if (IsUnknown(answer->status)) return NoAnswer(name);
   if (query_.strict || term.kind == SpfTerm::Kind::kA) {
     HOLDFAST_RETURN_IF_ERROR(Count(*answer, name));
   }
@@ -166,12 +162,12 @@ absl::StatusOr<std::vector<std::string>> Run::ValidNames() {
   std::vector<std::string> valid;
   const NameAnswer* const names = dns_.Ptr(query_.client);
   // RFC 7208 5.5: without an answer nothing matches, and that is no error.
-  if (names == nullptr || Failed(names->status)) return valid;
+  if (names == nullptr || IsUnknown(names->status)) return valid;
   HOLDFAST_RETURN_IF_ERROR(Count(*names, query_.client.ToString()));
   for (size_t i = 0; i < std::min(names->records.size(), kNamesMax); ++i) {
     const std::string& name = names->records[i];
     const AddressAnswer* const back = dns_.Addresses(name, query_.client);
-    if (back == nullptr || Failed(back->status)) continue;
+    if (back == nullptr || IsUnknown(back->status)) continue;
     if (query_.strict) {
       HOLDFAST_RETURN_IF_ERROR(Count(*back, name));
     }
@@ -287,7 +283,7 @@ std::optional<Run::End> Run::Check(const std::string& domain) {
     return End{SpfResult::kNone, domain + " is not a valid domain"};
   const TextAnswer* const texts = dns_.Txt(domain);
   if (texts == nullptr) return std::nullopt;
-  if (Failed(texts->status)) return ErrorOf(NoAnswer(domain));
+  if (IsUnknown(texts->status)) return ErrorOf(NoAnswer(domain));
   std::vector<std::string> records;
   std::copy_if(texts->records.begin(), texts->records.end(), std::back_inserter(records),
                [](const std::string& text) { return IsSpfRecord(text); });

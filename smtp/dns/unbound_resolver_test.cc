@@ -337,10 +337,10 @@ class SearchListTest : public NameServersTest {
     WriteConf({&server_}, "domain old.test\nsearch a.test . b.test.\noptions ndots:5\n");
     OpenByFile();
   }
-  // The first address for mail to the domain imap.svc.
-  std::string AddressOf(std::string_view next_hop) {
-    const RoutePlan plan =
-        Await(PlanRoute(*resolver_, *ParseRoute(next_hop, "imap.svc", 25), MxPlanOptions{}, 1));
+  // The first address of a route.
+  std::string AddressOf(Route::Kind kind, const char* host, bool is_explicit = true) {
+    const Route route{kind, host, {}, 25, is_explicit};
+    const RoutePlan plan = Await(PlanRoute(*resolver_, route, MxPlanOptions{}, 1));
     return plan.hops.empty() ? "none" : plan.hops[0].endpoint.address.ToString();
   }
 };
@@ -355,34 +355,34 @@ TEST(SearchNamesTest, ANameWithoutDotsIsSearchedWithNdotsZero) {
 
 TEST_F(SearchListTest, CompletesConfiguredHosts) {
   EXPECT_THAT(resolver_->SearchNames("mail"), ElementsAre("mail.a.test", "mail.b.test"));
-  EXPECT_EQ(AddressOf("[mail]"), "192.0.2.1");
-  EXPECT_EQ(AddressOf("[imap.svc]"), "192.0.2.2");
-  EXPECT_EQ(AddressOf("imap.svc"), "192.0.2.2");
+  EXPECT_EQ(AddressOf(Route::Kind::kHost, "mail"), "192.0.2.1");
+  EXPECT_EQ(AddressOf(Route::Kind::kHost, "imap.svc"), "192.0.2.2");
+  EXPECT_EQ(AddressOf(Route::Kind::kMx, "imap.svc"), "192.0.2.2");
 }
 
 TEST_F(SearchListTest, CompletesNeitherRecipientDomainsNorMxHosts) {
   server_.AddName("imap.svc");
   server_.AddMx("relay.test", 10, "imap.svc");
-  EXPECT_EQ(AddressOf("mx"), "none");
-  EXPECT_EQ(AddressOf("relay.test"), "none");
+  EXPECT_EQ(AddressOf(Route::Kind::kMx, "imap.svc", /*is_explicit=*/false), "none");
+  EXPECT_EQ(AddressOf(Route::Kind::kMx, "relay.test"), "none");
 }
 
 TEST_F(SearchListTest, TheNameAsWrittenComesFirst) {
   server_.AddA("imap.svc", "192.0.2.3");
-  EXPECT_EQ(AddressOf("[imap.svc]"), "192.0.2.3");
+  EXPECT_EQ(AddressOf(Route::Kind::kHost, "imap.svc"), "192.0.2.3");
 }
 
 TEST_F(SearchListTest, ANameWithEnoughDotsIsFullyQualified) {
   WriteConf({&server_}, "domain b.test\n");
-  EXPECT_EQ(AddressOf("[mail]"), "192.0.2.1");
-  EXPECT_EQ(AddressOf("[imap.svc]"), "none");
+  EXPECT_EQ(AddressOf(Route::Kind::kHost, "mail"), "192.0.2.1");
+  EXPECT_EQ(AddressOf(Route::Kind::kHost, "imap.svc"), "none");
 }
 
 TEST_F(SearchListTest, AFailedLookupDoesNotLeadToAnotherHost) {
   server_.SetManner("mail.a.test", 0, DnsServer::Manner::kServFail);
   server_.SetManner("imap.svc", 0, DnsServer::Manner::kServFail);
-  EXPECT_EQ(AddressOf("[mail]"), "none");
-  EXPECT_EQ(AddressOf("[imap.svc]"), "none");
+  EXPECT_EQ(AddressOf(Route::Kind::kHost, "mail"), "none");
+  EXPECT_EQ(AddressOf(Route::Kind::kHost, "imap.svc"), "none");
 }
 
 TEST_F(UnboundResolverTest, FeedsAnMxPlan) {

@@ -125,7 +125,7 @@ asio::awaitable<Answer> ValidatedResolver::Ask(
   const bool works = co_await Works(/*has_doubts=*/false);
   if (works) {
     Answer answer = co_await (validating_.get()->*lookup)(question);
-    if (answer.status != DnsStatus::kBogus && answer.status != DnsStatus::kFailed) co_return answer;
+    if (!IsUnknown(answer.status)) co_return answer;
     // The answer may be forged, or the name servers may have changed since the last test.
     const bool still_works = co_await Works(/*has_doubts=*/true);
     if (still_works) co_return answer;

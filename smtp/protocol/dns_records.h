@@ -27,6 +27,11 @@ enum class DnsStatus {
 
 std::string_view ToString(DnsStatus status);
 
+// Whether the lookup has left open if such records exist.
+constexpr bool IsUnknown(DnsStatus status) {
+  return status == DnsStatus::kFailed || status == DnsStatus::kBogus;
+}
+
 template <typename Record>
 struct DnsAnswer {
   DnsStatus status = DnsStatus::kFailed;

@@ -42,7 +42,6 @@ class JsonField {
   bool present() const { return value_ != nullptr && value_->kind != JsonValue::Kind::kNull; }
   bool Is(JsonValue::Kind kind) const { return value_ != nullptr && value_->kind == kind; }
   const JsonValue* value() const { return value_; }  // Null if the member does not exist.
-  const std::string& pointer() const { return pointer_; }
 
   // Adds an error for this field. `detail` continues its name: "must be an address".
   void Fail(std::string detail) const;

@@ -22,8 +22,7 @@ std::string BlocklistQuery(const smtp::IpAddress& address, std::string_view zone
 }
 
 bool HasNoAnswer(const smtp::AddressAnswer* answer) {
-  return answer == nullptr || answer->status == smtp::DnsStatus::kFailed ||
-         answer->status == smtp::DnsStatus::kBogus;
+  return answer == nullptr || smtp::IsUnknown(answer->status);
 }
 
 // kNotListed if the list passes the test.

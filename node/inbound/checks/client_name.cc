@@ -11,8 +11,7 @@ constexpr size_t kPtrNamesMax = 10;
 
 template <typename Answer>
 bool IsUnanswered(const Answer* answer) {
-  return answer == nullptr || answer->status == smtp::DnsStatus::kFailed ||
-         answer->status == smtp::DnsStatus::kBogus;
+  return answer == nullptr || smtp::IsUnknown(answer->status);
 }
 
 }  // namespace

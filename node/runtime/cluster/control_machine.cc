@@ -13,17 +13,10 @@
 #include "node/replication/control/pauses.h"
 #include "node/replication/tables/table_store.h"
 #include "proto/command.pb.h"
+#include "raft/storage/store_keys.h"
 
 namespace holdfast::node {
 namespace {
-
-// The first key behind all that begin with `prefix`; empty: none.
-std::string EndOfPrefix(std::string_view prefix) {
-  std::string end(prefix);
-  while (!end.empty() && static_cast<unsigned char>(end.back()) == 0xff) end.pop_back();
-  if (!end.empty()) end.back() = static_cast<char>(static_cast<unsigned char>(end.back()) + 1);
-  return end;
-}
 
 constexpr size_t kScanRowsMax = 100'000;
 constexpr std::string_view kWhatIsAtALevel = "this cluster";
@@ -51,7 +44,7 @@ class BatchTables final : public ControlTables {
   void Scan(std::string_view prefix, std::string_view from,
             const std::function<bool(std::string_view, std::string_view)>& visit) const override {
     const absl::StatusOr<raft::ScanEnd> end =
-        reader_.Scan(from > prefix ? from : prefix, EndOfPrefix(prefix), kScanRowsMax, visit);
+        reader_.Scan(from > prefix ? from : prefix, raft::PrefixEnd(prefix), kScanRowsMax, visit);
     HOLDFAST_CHECK(end.ok()) << "control rows: " << end.status();
   }
 

@@ -206,8 +206,7 @@ absl::Duration RememberedOf(const std::vector<smtp::TextAnswer>& servers,
                             const smtp::TextAnswer& resolver) {
   absl::Duration longest;
   const auto take = [&longest](const smtp::TextAnswer& answer) {
-    const bool is_answer =
-        answer.status != smtp::DnsStatus::kFailed && answer.status != smtp::DnsStatus::kBogus;
+    const bool is_answer = !smtp::IsUnknown(answer.status);
     if (is_answer) longest = std::max({longest, RememberedByOthers(answer), absl::Seconds(1)});
   };
   for (const smtp::TextAnswer& answer : servers) take(answer);

@@ -95,8 +95,7 @@ struct DomainFacts {
 // Whether the lookup has a result, which may be that there are no records.
 template <typename Record>
 bool IsAnswered(const smtp::DnsAnswer<Record>* answer) {
-  return answer != nullptr && answer->status != smtp::DnsStatus::kFailed &&
-         answer->status != smtp::DnsStatus::kBogus;
+  return answer != nullptr && !smtp::IsUnknown(answer->status);
 }
 
 struct HostAddresses {
