@@ -48,7 +48,7 @@ struct MxPlanOptions {
   // that mean "this machine" everywhere, such as 127.0.0.1, say nothing here.
   std::set<std::string> own_names;
   std::set<IpAddress> own_addresses;
-  // Where this node listens. A route that leads there leads nowhere.
+  // Where the members listen. A route that leads there leads nowhere.
   std::set<Endpoint> own_listeners;
   // What the hosts file says of an explicit route's host; empty: nothing.
   std::vector<IpAddress> addresses_in_hosts_file;

@@ -31,7 +31,7 @@ namespace holdfast::node {
 struct OwnHosts {
   std::set<std::string> names;  // Lower case, without last dot.
   std::set<smtp::IpAddress> addresses;
-  std::set<smtp::Endpoint> listeners;  // Only this node's listeners.
+  std::set<smtp::Endpoint> listeners;  // Of all nodes.
 
   // A name or an IP address; "" is neither.
   void Add(std::string_view host);
@@ -44,6 +44,7 @@ class OwnHostRegistry {
  public:
   using Interfaces = std::function<absl::StatusOr<std::vector<smtp::IpAddress>>()>;
   // Names and addresses of the other nodes; "" for a name that is not known yet.
+  // "ip:port" is an SMTP listener.
   using Members = std::function<std::vector<std::string>()>;
   static constexpr absl::Duration kReadInterval = absl::Seconds(10);
 

@@ -113,6 +113,7 @@ class PeerRoom final : public Peers {
   std::vector<NodeId> nodes() const override;
   std::string AddressOf(NodeId node) const;
   // Names and IP addresses of the other nodes; "" for a name that is not known yet.
+  // Also "ip:port" for each of their SMTP listeners.
   std::vector<std::string> HostsOfOthers() const;
   // A sentence for operators if two processes have one node ID; otherwise empty.
   std::string DuplicateWarning() const;
