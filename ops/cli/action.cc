@@ -34,8 +34,7 @@ void PrintAutomaticActions(const admin::ActionListResponse& list, std::ostream& 
 }  // namespace
 
 void AddAutomaticActions(CLI::App& app, Session& session) {
-  CLI::App* const action =
-      app.add_subcommand("action", "Show automatic pauses, outages and suspensions");
+  CLI::App* const action = app.add_subcommand("action", "Show automatic pauses and outages");
   action->require_subcommand(1);
   action->footer("Examples:\n  holdfast action list");
   CLI::App* const list = action->add_subcommand(

@@ -283,7 +283,7 @@ void AddUserRemove(CLI::App* user, Session& session) {
 
 void AddStop(CLI::App* user, Session& session) {
   CLI::App* const verb =
-      user->add_subcommand("pause", "Suspend a user on all nodes, including its open sessions");
+      user->add_subcommand("pause", "Pause a user on all nodes, including its open sessions");
   const auto request = std::make_shared<admin::UserStopRequest>();
   const auto hold_queued = std::make_shared<bool>(false);
   verb->add_option("NAME", *request->mutable_name(), "see `holdfast user list`")->required();
@@ -304,7 +304,7 @@ void AddStop(CLI::App* user, Session& session) {
 }
 
 void AddStart(CLI::App* user, Session& session) {
-  CLI::App* const verb = user->add_subcommand("resume", "Accept mail from a suspended user again");
+  CLI::App* const verb = user->add_subcommand("resume", "Accept mail from a paused user again");
   const auto request = std::make_shared<admin::UserStartRequest>();
   verb->add_option("NAME", *request->mutable_name(), "see `holdfast user list`")->required();
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");

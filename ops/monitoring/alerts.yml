@@ -293,14 +293,14 @@ groups:
             {{ $labels.job }} deferred clients because it cannot store their mail: {{ $value | humanize }} times in 5 minutes.
           runbook_url: file:///usr/share/doc/holdfast/docs/operating.md#a-node-refuses-mail
 
-      # A suspension by an operator needs no alert.
+      # A pause by an operator needs no alert.
       - alert: HoldfastUserStopped
         expr: max by (job, user) (holdfast_user_stopped{by="node"}) > 0
         labels:
           severity: warning
         annotations:
           summary: >-
-            User {{ $labels.user }} of {{ $labels.job }} was suspended for unknown recipients. Its password may be stolen.
+            User {{ $labels.user }} of {{ $labels.job }} was paused for unknown recipients. Its password may be stolen.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/stolen-password.md
 
   - name: holdfast-sending

@@ -249,7 +249,7 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
     "clients make mistakes": (World().put("holdfast_refused_total", "0+50x300", 1, reason="unknown_recipient"), []),
     "a user was stopped by a node": (World().put("holdfast_user_stopped", 1, user="billing", by="node"), [
         Alert("HoldfastUserStopped", WARNING,
-              "User billing of holdfast was suspended for unknown recipients. Its password may be stolen.",
+              "User billing of holdfast was paused for unknown recipients. Its password may be stolen.",
               {"user": "billing"})]),
     "an operator stopped a user": (World().put("holdfast_user_stopped", 1, user="billing", by="operator"), []),
     "nothing leaves": (stuck(), [

@@ -77,7 +77,7 @@ std::vector<MetricSample> PauseSecondsLeft(const PolicySnapshot& policy, absl::T
 void AddAttentionGauges(MetricRegistry& registry, const AttentionParts& parts) {
   registry.AddSeriesFunction(
       "holdfast_user_stopped",
-      "Suspended users; by=\"node\": suspended automatically. Take the maximum over "
+      "Paused users; by=\"node\": paused automatically. Take the maximum over "
       "the nodes.",
       MetricKind::kGauge, [parts] { return StoppedUsers(*parts.records.Current()); });
   registry.AddSeriesFunction(

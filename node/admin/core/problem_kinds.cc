@@ -152,7 +152,7 @@ constexpr ProblemTraits kProblemKinds[] = {
     {Problem::kSecretExpires, "secret_expires", ProblemTraits::kRecords, admin::ATTENTION,
      ProblemTarget::SECRET, "secret", "A secret has expired, or expires within 30 days", ""},
     {Problem::kUserSuspended, "user_suspended", ProblemTraits::kRecords, admin::ATTENTION,
-     ProblemTarget::USER, "user", "The cluster has suspended a user", ""},
+     ProblemTarget::USER, "user", "The cluster has paused a user", ""},
     {Problem::kDkimRecord, "dkim_record", ProblemTraits::kRecords, admin::ATTENTION,
      ProblemTarget::SENDING_DOMAIN, "DKIM", "The DNS record of a signing key is missing", ""},
     {Problem::kDomainCheck, "domain_check", ProblemTraits::kRecords, admin::ATTENTION,

@@ -55,7 +55,7 @@ export default function ActionsPage() {
   return (
     <Page
       title="Automatic actions"
-      description="What the cluster has paused or suspended by itself, and why. A pause with a trial ends when a message gets through."
+      description="What the cluster has paused by itself, and why. A pause with a trial ends when a message gets through."
     >
       <Card title="In force">
         <Loaded query={query}>
