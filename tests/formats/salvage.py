@@ -306,7 +306,9 @@ def expect_advice_on_mailings(node, out, unknown):
     people = out / f"mailings/{unknown}.csv"
     people.parent.mkdir(exist_ok=True)
     people.write_text("email\na@one.test\n")
-    known = node.cli_json("mailing", "send", "--list", str(people), "--text", str(people), "--sender", "a@shop.invalid",
+    text = out.parent / "text"
+    text.write_text("Hello\n")
+    known = node.cli_json("mailing", "send", "--list", str(people), "--text", str(text), "--sender", "a@shop.invalid",
                           "--subject", "s", "--at", "2h")["mailing"]["id"]
     shutil.copy(people, people.with_name(f"{known}.in-doubt.csv"))
     advice = node.cli("queue", "import", str(out)).stderr
