@@ -206,7 +206,9 @@ def mail_that_arrives_during_the_question_is_spared(node, _):
 def other_irreversible_commands_ask(node, sink):
     file = node.directory / "list.csv"
     file.write_text("email\na@list.example\nb@list.example\n")
-    mailing = node.cli_json("mailing", "send", "--list", str(file), "--text", str(file), "--sender", "a@shop.invalid",
+    text = node.directory / "text"
+    text.write_text("Hello\n")
+    mailing = node.cli_json("mailing", "send", "--list", str(file), "--text", str(text), "--sender", "a@shop.invalid",
                             "--subject", "s", "--at", "2h")["mailing"]["id"]
     for command, says in ((f"mailing cancel {mailing}", "2 waiting recipients?"), ("cluster raise-level", "level?"),
                           ("cluster remove --node 2", "node 2?")):
