@@ -144,9 +144,10 @@ absl::Status DomainEditor::Add(const HostedCall& call, const admin::HostedAddReq
       response->add_notes(format("the {} was changed from {} to {}", name,
                                  from.empty() ? "none" : from, to.empty() ? "none" : to));
     };
-    note("primary", before->primary, settings.primary);
-    note("profile", before->profile_name, settings.profile_name);
-    note("contact", before->contact, settings.contact);
+    // The caller may not expect that an omitted setting is reset.
+    if (request.domain().profile().empty())
+      note("profile", before->profile_name, settings.profile_name);
+    if (request.domain().contact().empty()) note("contact", before->contact, settings.contact);
   } else {
     const absl::Status exists =
         absl::AlreadyExistsError(format("{} is already hosted with other settings", change.first));

@@ -196,7 +196,8 @@ def a_replaced_domain_names_what_changed():
         node.cli(*add, "--profile", "backup", "--contact", "it@b.test")
         run = node.cli(*add, "--force")
         expect_said(run, 0, "profile was changed from backup to default", "contact was changed from it@b.test to none")
-        expect("primary was" not in run.stderr, run.stderr)
+        run = node.cli(*add, "--force", "--profile", "backup")
+        expect("changed from" not in run.stderr, run.stderr)
 
 
 def a_complete_export_removes_deleted_aliases():
