@@ -82,7 +82,7 @@ MEASUREMENTS = {
     "campaign": Measurement(bench_campaign, "signed, encrypted, full-size mail to many domains, beside Postfix",
                             {"messages": 10_000, "bytes": 40_960, "domains": 2000, "sessions": 50, "runs": 3},
                             switches=(("profile", "one run without Postfix, with CPU time by part"),
-                                      ("peer-tls", "also three nodes with TLS between them, and the same with one down"),
+                                      ("peer-tls", "also three nodes with TLS between them, all up and one down"),
                                       ("bad-addresses", "only the mailing; one address in 20 is unknown, and one in 20 "
                                                         "has a mistyped domain"),
                                       ("uncompressed", "also nodes that do not compress bodies")),
