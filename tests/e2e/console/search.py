@@ -151,7 +151,8 @@ def truncated_journal():
         damage(node, b"smithers")
         node.start()
         after = node.cli("trace", "to:smith")
-        expect("history is incomplete" in after.stderr, after.stdout + after.stderr)
+        # The gap has no beginning if no entry of its group precedes the damage.
+        expect(re.search("history is (missing or )?incomplete", after.stderr), after.stdout + after.stderr)
 
 
 def main():
