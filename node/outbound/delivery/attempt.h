@@ -160,6 +160,7 @@ struct AttemptReport {
   std::string not_sent_reason;
   // That is why: the scheduler knows the way now, and waits in its stead.
   bool waits_for_next_hop = false;
+  bool login_failed = false;  // The route's SMTP AUTH failed, or is paused after a failure.
   // Why it was not sent: this body is damaged or missing here. Others may have it.
   std::optional<raft::BodyRef> unreadable;
   // Its checksum is right but it does not decompress, so every replica has the same fault.

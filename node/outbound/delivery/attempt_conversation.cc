@@ -375,8 +375,8 @@ void AttemptConversation::EndLogin(const LoginPass& pass, const smtp::Connection
   LoginAnswer answer = LoginAnswerOf(failed ? &opened.failures.back().failure : nullptr);
   if (failed && aborted_) answer.end = LoginEnd::kUnknown;
   runner_.options_.logins->Leave(route_, pass, answer.end, answer.text);
-  const bool refused = answer.end == LoginEnd::kRefused || answer.end == LoginEnd::kImpossible;
-  if (refused) WaitForNextHop(absl::UnavailableError(ToAbsl(answer.text)));
+  report_.login_failed = answer.end == LoginEnd::kRefused || answer.end == LoginEnd::kImpossible;
+  if (report_.login_failed) WaitForNextHop(absl::UnavailableError(ToAbsl(answer.text)));
 }
 
 boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& hop) {
@@ -387,6 +387,7 @@ boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& h
   }
   const LoginPass pass = co_await AskForLogin();
   if (!pass.status.ok()) {
+    report_.login_failed = absl::IsUnavailable(pass.status);
     WaitForNextHop(pass.status);
     co_return false;
   }

@@ -1,10 +1,11 @@
 #include "node/outbound/delivery/connect_probe.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 #include <vector>
 
-#include <tuple>
+#include "node/common/await_callback.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/delivery/sts_enforcement.h"
@@ -48,6 +49,39 @@ boost::asio::awaitable<bool> TryEnvelope(smtp::Connection& connection, const Rou
             one.answer.from_remote};
   if (passed) *ended = {smtp::Phase::kData};
   co_return !passed && one.elsewhere;
+}
+
+// A login that this node has seen refused is tried only when its pause allows, and the result
+// counts. Any other result is not recorded, because no later attempt here might correct it.
+boost::asio::awaitable<smtp::Connection::Opened> OpenForProbe(const ProbeTarget& target,
+                                                              const RouteProbeTask& task,
+                                                              const smtp::NextHop& hop) {
+  const RouteSettings* const route = &task.Route();
+  ProviderAuthGate* const logins = &target.logins;
+  const bool is_retry = task.login && logins->IsRefused(*route);
+  smtp::ConnectionOptions options = target.options;
+  smtp::Connection::Opened opened;
+  LoginPass pass;
+  if (task.login && route->login) {
+    auto ask = [logins, route, is_retry](auto handler) {
+      const std::function<void(LoginPass)> done(std::move(handler));
+      is_retry ? logins->Enter(*route, done) : logins->PassOf(*route, done, /*new_token=*/false);
+    };
+    pass = co_await AwaitCallback<LoginPass>(ask);
+    if (!pass.status.ok()) {
+      opened.failures.emplace_back().failure.phase = smtp::Phase::kAuth;
+      co_return opened;
+    }
+    options.core.credentials = CredentialsOf(*route->login, pass.secret.value);
+  }
+  std::vector<smtp::NextHop> hops(1, hop);
+  opened = co_await smtp::Connection::Open(target.executor, std::move(hops), std::move(options));
+  if (is_retry) {
+    const LoginAnswer answer =
+        LoginAnswerOf(opened.connection ? nullptr : &opened.failures.back().failure);
+    logins->Leave(*route, pass, answer.end, answer.text);
+  }
+  co_return opened;
 }
 
 }  // namespace
@@ -126,9 +160,7 @@ boost::asio::awaitable<PathResult> RunConnectProbe(ProbeTarget target, RouteProb
   }
   if (plan.hops.size() > kConnectProbeHostsMax) plan.hops.resize(kConnectProbeHostsMax);
   for (const smtp::NextHop& hop : plan.hops) {
-    std::vector<smtp::NextHop> hops(1, hop);
-    smtp::Connection::Opened opened =
-        co_await smtp::Connection::Open(target.executor, std::move(hops), target.options);
+    smtp::Connection::Opened opened = co_await OpenForProbe(target, task, hop);
     if (opened.connection != nullptr) {
       furthest = OffersOf(opened.connection->capabilities());
       bool goes_on = false;
@@ -144,6 +176,7 @@ boost::asio::awaitable<PathResult> RunConnectProbe(ProbeTarget target, RouteProb
       furthest = {failure.phase, failure.outcome == smtp::OutcomeClass::kPermanent,
                   failure.answer.from_remote};
     }
+    if (failure.phase == smtp::Phase::kAuth) break;
   }
   co_return furthest;
 }

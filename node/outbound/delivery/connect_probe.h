@@ -1,7 +1,7 @@
 // node/outbound/delivery/connect_probe.h
 // Tests how far this node gets with a next hop: DNS, a connection, the greeting, EHLO, TLS and, on
-// request, MAIL and RCPT for the postmaster. It sends no content and does not authenticate. Nodes
-// compare the result with the failure of an attempt.
+// request, SMTP AUTH, or MAIL and RCPT for the postmaster. It sends no content. Nodes compare the
+// result with the failure of an attempt.
 // Threads: those of ProbeTarget's executor; the other functions are pure.
 #pragma once
 

@@ -29,6 +29,7 @@ struct RouteProbeTask {
   bool connect = true;       // If false, only DNS is queried.
   bool envelope = false;     // RunConnectProbe() also sends MAIL, and RCPT for the postmaster.
   bool of_fallback = false;  // The route has one, and it is tested even if it is not in use.
+  bool login = false;        // RunConnectProbe() also authenticates, if the route has a login.
 
   const RouteSettings& Route() const {
     if (of_fallback) return *policy->FirstRouteFor(destination, sender).fallback;

@@ -26,6 +26,7 @@ AttemptFacts AttemptJudge::Observe(const AttemptTask& task, const AttemptReport&
   if (report.broken_at) parts_.sources.NoteEndpoint(report.broken_at->hop.endpoint.address);
   if (const auto ip = smtp::IpAddress::Parse(report.host.local)) parts_.sources.NoteEndpoint(*ip);
   trials_.OnDone(task, report);
+  if (report.login_failed) parts_.outbound.OnLoginFailed(task, report.not_sent_reason);
   AttemptFacts facts(report);
   parts_.fallbacks.Observe(task, &facts);
   if (!facts.has_switched_route) facts.wide = refusals_.Observe(task, report);

@@ -96,17 +96,29 @@ absl::Duration OutboundMonitor::OnAttempt(const AttemptTask& task, const Attempt
   return is_expired ? check_.ExpiryDelay(target.name, now) : absl::ZeroDuration();
 }
 
-// All destinations behind one smarthost are one next hop.
+// All destinations behind one smarthost are one next hop for each login.
 std::string OutboundMonitor::NextHopName(const AttemptTask& task) {
   const RouteSettings& route =
       task.policy->RouteFor(task.destination, task.transaction.reverse_path);
-  return format("{}:{}", route.kind == NextHopKind::kMx ? task.destination : route.host,
-                route.port);
+  return format("{}:{}{}", route.kind == NextHopKind::kMx ? task.destination : route.host,
+                route.port, route.login ? " as " + route.login->user : "");
 }
 
 void OutboundMonitor::OnStall(const AttemptTask& task, std::string why) {
+  OnWaiting(task, PathResult(), std::move(why));
+}
+
+void OutboundMonitor::OnLoginFailed(const AttemptTask& task, std::string why) {
+  // Another leader would send from the same address.
+  if (task.source && (!task.source->is_local || !task.source->request.pool.empty())) return;
+  OnWaiting(task, {smtp::Phase::kAuth}, std::move(why));
+}
+
+void OutboundMonitor::OnWaiting(const AttemptTask& task, const PathResult& failure,
+                                std::string why) {
   if (IsOff()) return;
-  const OutboundTarget target{NextHopName(task), task.destination, task.transaction.reverse_path};
+  const OutboundTarget target{NextHopName(task), task.destination, task.transaction.reverse_path,
+                              std::make_shared<const PathResult>(failure)};
   const absl::Duration now = parts_.clock.SinceBoot();
   MutexLock lock(mutex_);
   check_.OnFailed(target, task.group, std::move(why), now);
@@ -147,6 +159,7 @@ void OutboundMonitor::Probe(NodeId node, RouteProbeTask task, absl::Duration tim
   request.mutable_probe()->set_sender(task.sender.value_or(""));
   request.mutable_probe()->set_dns_only(!task.connect);
   request.mutable_probe()->set_envelope(task.envelope);
+  request.mutable_probe()->set_login(task.login);
   parts_.peers.Call(node, std::move(request), timeout,
                     [done = std::move(done)](const absl::StatusOr<peer_call::Answer>& answer) {
                       if (!answer.ok()) return done(answer.status());
@@ -163,9 +176,10 @@ void OutboundMonitor::Start(const ProbeOrder& order) {
     check_.OnProbe(order, ProbeResultOf(answer, order.target, took_too_long), now);
   };
   const OutboundTarget& target = order.target;
-  const bool envelope = target.failure && target.failure->phase == smtp::Phase::kRcpt;
-  Probe(order.node, {target.destination, target.sender, parts_.policy.Current(), true, envelope},
-        kPeerProbeTimeout, finish);
+  RouteProbeTask task{target.destination, target.sender, parts_.policy.Current()};
+  task.envelope = target.failure && target.failure->phase == smtp::Phase::kRcpt;
+  task.login = target.failure && target.failure->phase == smtp::Phase::kAuth;
+  Probe(order.node, std::move(task), kPeerProbeTimeout, finish);
 }
 
 void OutboundMonitor::Answer(const peer_call::Probe& asked, PeerAnswer reply) {
@@ -177,7 +191,7 @@ void OutboundMonitor::Answer(const peer_call::Probe& asked, PeerAnswer reply) {
     return reply(absl::ResourceExhaustedError("too many probes are running"));
   }
   parts_.probe({asked.destination(), asked.sender(), parts_.policy.Current(), !asked.dns_only(),
-                asked.envelope()},
+                asked.envelope(), /*of_fallback=*/false, asked.login()},
                [this, reply = std::move(reply)](const PathResult& result) {
                  probes_for_peers_.fetch_sub(1);
                  peer_call::Answer answer;

@@ -41,6 +41,8 @@ class OutboundMonitor {
                            const std::function<bool()>& expired);
   // For an attempt that is still waiting for its connection or greeting.
   void OnStall(const AttemptTask& task, std::string why);
+  // For an attempt that waits for its route's login. Providers may restrict one by IP address.
+  void OnLoginFailed(const AttemptTask& task, std::string why);
   static std::string NextHopName(const AttemptTask& task);
   bool IsIsolatedFault(const std::string& next_hop_name) const;
   void OnHandedOver(GroupId group);
@@ -57,6 +59,7 @@ class OutboundMonitor {
   void Answer(const peer_call::Probe& asked, PeerAnswer reply);
 
  private:
+  void OnWaiting(const AttemptTask& task, const PathResult& failure, std::string why);
   void Start(const ProbeOrder& order);
 
   const NodeId self_;

@@ -182,6 +182,11 @@ void ProviderAuthGate::Leave(const RouteSettings& route, const LoginPass& pass, 
   for (Waiting& one : waiting) Enter(one.route, std::move(one.done));
 }
 
+bool ProviderAuthGate::IsRefused(const RouteSettings& route) const {
+  MutexLock lock(mutex_);
+  return FindRefused(route) != nullptr;
+}
+
 void ProviderAuthGate::Reopen(const RouteSettings& route) {
   MutexLock lock(mutex_);
   if (FindRefused(route) != nullptr) Open(LoginName(route), &logins_[LoginName(route)]);

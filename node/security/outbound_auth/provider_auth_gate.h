@@ -80,6 +80,8 @@ class ProviderAuthGate {
   void Leave(const RouteSettings& route, const LoginPass& pass, LoginEnd end,
              std::string_view answer);
 
+  // Whether the last use of the route's login failed.
+  bool IsRefused(const RouteSettings& route) const;
   // Ends the pause of the route's login, which may work again.
   void Reopen(const RouteSettings& route);
 

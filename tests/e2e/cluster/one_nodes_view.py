@@ -25,7 +25,7 @@ from dns_responder import MX, A, Answer
 
 SECONDS = 180  # For a busy machine. The times that it took are printed.
 GOOD, BAD, CLOSED = "192.0.2.25", "192.0.2.26", "192.0.2.27"
-KEYWORDS = ("PIPELINING", "8BITMIME", "SMTPUTF8")
+KEYWORDS = ("PIPELINING", "8BITMIME", "SMTPUTF8", "AUTH PLAIN")
 MX_RECORD = Answer(((MX, "10 mx.far.test"),))
 
 
@@ -63,13 +63,16 @@ FAULTS = {
 class World(cluster_module.Cluster):
     def __init__(self, stack, fault, count=3):
         self.stack, self.fault, self.zones = stack, fault, []
-        self.roots, key = certs.self_signed(stack.enter_context(tempfile.TemporaryDirectory()), "mx.far.test")
+        folder = stack.enter_context(tempfile.TemporaryDirectory())
+        self.roots, key = certs.self_signed(folder, "mx.far.test")
+        tools.must(harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", f"{folder}/secrets")
         usual = {"tls": certs.server_context(self.roots, key), "keywords": KEYWORDS}
         self.host = stack.enter_context(scripted_smtp.Host(GOOD, **usual))
-        stack.enter_context(scripted_smtp.Host(BAD, self.host.port, **{**usual, **fault.host}))
+        self.bad_host = stack.enter_context(scripted_smtp.Host(BAD, self.host.port, **{**usual, **fault.host}))
         self.senders = stack.enter_context(scripted_smtp.Host(keywords=KEYWORDS))
         super().__init__(count, harness.NodeOptions(
             routes={"back.test": self.senders.hop}, retry_waits=("1h",), expiry="5d",
+            node_extra=f'secrets_key_file: "{folder}/secrets"\n',
             policy_extra=f'routes {{ destination: "*" next_hop: "mx" port: {self.host.port} tls: TLS_VERIFY }}'))
         stack.enter_context(self).start()
         self.wait_home()
@@ -135,6 +138,25 @@ def a_refusal_that_no_other_node_overcomes_bounces(stack):
     return f"both bounced after {time.monotonic() - start:.1f} s"
 
 
+def a_login_is_refused_from_one_node(stack):
+    world = World(stack, Fault(host={"answers": {"AUTH": "535 5.7.8 Authentication failed"}}))
+    first, second, _ = world.nodes
+    first.cli("secret", "set", "provider", input_text="password")
+    first.apply_policy(policy_extra=f'routes {{ destination: "*" next_hop: "[mx.far.test]:{world.host.port}" '
+                                    'login { user: "ann" password_secret: "provider" } }')
+    wait_until(lambda: len({node.status()["policy_version"] for node in world.nodes}) == 1, SECONDS, "the policy")
+    start = time.monotonic()
+    sent = world.send(second, [f"user{number}@far.test" for number in range(6)])
+    wait_until(lambda: sorted(world.host.delivered()) == sent, SECONDS, second.log_tail, 0.2)
+    seconds = time.monotonic() - start
+    expect_equal(len(world.bad_host.said("AUTH")), 1, "refused logins")
+    wait_until(lambda: "outbound path" in first.cli("overview", check=False).stdout, SECONDS, "the cause", 1)
+    world.bad_host.answers = {}
+    second.cli("route", "test", "far.test")
+    world.wait_home()
+    return f"delivered after {seconds:.0f} s"
+
+
 def with_stack(case, *arguments):
     with contextlib.ExitStack() as stack:
         return case(stack, *arguments)
@@ -149,7 +171,7 @@ def main():
         for name, fault in FAULTS.items():
             pool.submit(counter.run, name, with_stack, the_mail_moves_and_the_node_is_named, fault)
         for case in (a_mistyped_domain_bounces_unless_it_has_just_accepted_mail,
-                     a_refusal_that_no_other_node_overcomes_bounces):
+                     a_refusal_that_no_other_node_overcomes_bounces, a_login_is_refused_from_one_node):
             pool.submit(counter.run, case.__name__.replace("_", " "), with_stack, case)
     return counter.finish()
 
