@@ -7,6 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "smtp/mime/header_fields.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::smtp {
@@ -75,6 +76,19 @@ bool IsHoldfastReceivedField(std::string_view field) {
   field.remove_prefix(at + kClause.size());
   return field.find_first_not_of("0123456789ABCDEFGHJKMNPQRSTVWXYZ") == kIdBytes &&
          field.ends_with(" +0000\r\n");
+}
+
+int DirectPassesThrough(std::string_view host, std::string_view header) {
+  const std::string clause = format("by {} with ", CleanName(host));
+  int passes = 0;
+  for (std::string_view rest = header; const std::optional<HeaderField> field = TakeField(rest);
+       header = rest) {
+    if (!EqualsIgnoreCase(field->name, "Received")) continue;
+    const std::string_view whole = header.substr(0, header.size() - rest.size());
+    if (!IsHoldfastReceivedField(whole)) break;
+    if (whole.find(clause) != std::string_view::npos) ++passes;
+  }
+  return passes;
 }
 
 std::string_view TransmissionType(const ProtocolFacts& facts) {

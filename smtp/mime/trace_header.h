@@ -30,6 +30,8 @@ struct TraceFacts {
 std::string ReceivedField(const TraceFacts& facts);
 // Whether a whole field has the layout and the kind of queue id that ReceivedField() writes.
 bool IsHoldfastReceivedField(std::string_view field);
+// How often `host` has received the message since it last passed a server other than Holdfast.
+int DirectPassesThrough(std::string_view host, std::string_view header);
 
 // The `with` value: SMTP, ESMTP, ESMTPS, ESMTPA, ESMTPSA, and with `smtputf8` UTF8SMTP, UTF8SMTPS,
 // UTF8SMTPA, UTF8SMTPSA.

@@ -30,6 +30,15 @@ TEST(TraceHeaderTest, NamesEverythingOnce) {
             "\tFri, 02 Jan 2026 03:04:05 +0000\r\n");
 }
 
+TEST(TraceHeaderTest, AnotherServerEndsTheDirectPasses) {
+  TraceFacts facts = SampleFacts();
+  const std::string own = ReceivedField(facts);
+  facts.host = "b.relay.test";
+  const std::string member = ReceivedField(facts);
+  EXPECT_EQ(DirectPassesThrough("relay.test", own + "DKIM-Signature: a\r\n" + member + own), 2);
+  EXPECT_EQ(DirectPassesThrough("relay.test", own + "Received: by list.test\r\n" + own), 1);
+}
+
 TEST(TraceHeaderTest, TlsAndReverseNameAreShown) {  // Clauses in the order of RFC 5321 4.4
   TraceFacts facts = SampleFacts();
   facts.tls_cipher = "TLS_AES_256_GCM_SHA384";

@@ -187,6 +187,15 @@ bool SessionCore::InspectHeader(size_t bytes) {
   const std::string_view content = std::string_view(gathered_).substr(final_.trace_header_bytes);
   const std::string_view fields = content.substr(0, bytes);
   NoteFields(fields);
+  // A route leads back here, perhaps through NAT. The sending node keeps the mail until it is
+  // corrected. Fewer passes may be those of a filter that returns mail without a Received field.
+  constexpr int kDirectPassesMax = 3;
+  if (headers_.received_fields() >= kDirectPassesMax &&
+      DirectPassesThrough(options_.hostname, fields) >= kDirectPassesMax) {
+    sink_refusal_ =
+        Reply(451, {4, 4, 6}, format("Mail loop: the route leads back to {}", options_.hostname));
+    return true;
+  }
   if (!transaction_->decision.inspect_header) return false;
   sink_refusal_ = policy_.OnHeader(client_, fields);
   return sink_refusal_.has_value();

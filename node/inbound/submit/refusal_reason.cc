@@ -24,6 +24,7 @@ constexpr std::array kRules = {
     Rule{0, {4, 7, 1}, RefusalReason::kLimits},
     Rule{550, {5, 1, 1}, RefusalReason::kUnknownRecipient},
     Rule{552, {5, 3, 4}, RefusalReason::kTooLarge},
+    Rule{451, {4, 4, 6}, RefusalReason::kLoop},
     Rule{554, {5, 4, 6}, RefusalReason::kLoop},
     Rule{0, {5, 6, 0}, RefusalReason::kContent},
     Rule{530, {5, 7, 0}, RefusalReason::kNotAllowed},

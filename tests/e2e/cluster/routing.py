@@ -23,6 +23,7 @@ from aiosmtpd.controller import Controller
 import cases
 import cluster
 import dns_responder
+import haproxy
 import harness
 import netns
 import plain_mail
@@ -153,6 +154,20 @@ def route_to_a_member_waits_on_every_node() -> None:
         wait_until(lambda: retry(first) or len(inbox.recipients) == 6, 30, first.log_tail, 1)
 
 
+def loop_through_a_load_balancer_waits() -> None:
+    with waiting_node() as node, Inbox() as inbox:
+        node.start()
+        with haproxy.HAProxy({"smtp": f"server node 127.0.0.1:{node.smtp_port}"}) as balancer:
+            node.apply_policy(routes={"*": f"[127.0.0.1]:{balancer.ports['smtp']}"})
+            plain_mail.send(node, "user@far.test", "loop")
+            wait_until(lambda: retry(node) or "leads back" in node.cli("overview", check=False).stdout, 30,
+                       node.log_tail, 0.5)
+        expect_equal(node.log_text().count(" event=accepted "), 3, "passes")
+        node.apply_policy(routes={"*": "[primary.own.test]"})
+        wait_until(lambda: retry(node) or node.queue_empty(), 30, node.log_tail, 0.5)
+        expect_equal(inbox.recipients, ["user@far.test"], "what arrived")
+
+
 def corrected_resolv_conf_is_followed() -> str:
     write_servers(OTHER_SERVER)
     try:
@@ -243,6 +258,7 @@ CASES = (
     ("a backup MX behind NAT waits for the primary", backup_behind_nat_waits_for_the_primary),
     ("being the best MX oneself is said as such", best_mx_ourselves_is_said_as_such),
     ("a route to a member waits on every node", route_to_a_member_waits_on_every_node),
+    ("a loop through a load balancer waits", loop_through_a_load_balancer_waits),
     ("a corrected resolv.conf is followed", corrected_resolv_conf_is_followed),
     ("the host of a route is found in the hosts file", host_of_a_route_is_in_the_hosts_file),
     ("the host of a route is found in a search domain", host_of_a_route_is_in_a_search_domain),
