@@ -100,6 +100,11 @@ std::string BounceAction(const smtp::RecipientOutcome& one, bool configured) {
     text += configured ? "; it is deferred instead if the sender passed SPF here"
                        : "; for the host of a route or a primary, see --configured";
   }
+  if (configured && MayRefuseAccount(one)) {
+    text +=
+        "; at a smarthost it is first deferred until other mail is accepted, for up to an hour, "
+        "and stays queued if a pause begins";
+  }
   if (SuggestsWiderFault(one, configured)) {
     text +=
         "; with automatic pauses, outgoing mail is first deferred for up to an hour, and stays "

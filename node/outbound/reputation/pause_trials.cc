@@ -253,6 +253,7 @@ void PauseTrials::Hasten(const std::string& destination) {
   any.destination = destination;
   std::vector<const Pause*> pauses;
   policy->pauses()->At(PausedKind::kDestination, destination, &pauses);
+  policy->pauses()->At(PausedKind::kDestination, "*", &pauses);
   policy->pauses()->At(PausedKind::kNextHop, path_of_(any).hop, &pauses);
   policy->pauses()->At(PausedKind::kNextHop, "*", &pauses);
   for (const Pause* pause : pauses) {

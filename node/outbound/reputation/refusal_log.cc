@@ -19,8 +19,8 @@ constexpr size_t kWeakDomainsToPause = 10;
 // Of the next hop, the destination and the sender.
 std::array<Coordinates, 3> ScopesOfAttempt(const LoggedAttempt& one) {
   return {
-      {{.source = one.source, .host = one.hop},
-       {.source = one.source, .host = one.hop, .domain = one.destination},
+      {{.source = one.source, .host = one.hop, .sender = one.account},
+       {.source = one.source, .host = one.hop, .domain = one.destination, .sender = one.account},
        {.source = one.source, .host = one.hop, .domain = one.destination, .sender = one.sender}}};
 }
 
@@ -71,6 +71,7 @@ std::vector<LoggedRefusal> RefusalLog::OnDelivery(const LoggedAttempt& delivery)
     successes_.Add(scope, delivery.started);
   for (LoggedRefusal& one : found->second) {
     if (one.started > delivery.started) continue;
+    if (!one.account.empty() && one.account != delivery.account) continue;
     const bool is_there = one.destination == delivery.destination;
     if (one.source == delivery.source || one.blames > Blames::kAddress) {
       one.hop_works = true;
@@ -98,11 +99,12 @@ std::optional<RefusalLog::Finding> RefusalLog::Explain(const LoggedRefusal& last
   const auto hop = hops_.find(last.hop);
   if (hop == hops_.end() || last.blames == Blames::kNothingYet) return std::nullopt;
   const std::string source = last.blames == Blames::kAddress ? last.source : "";
+  const std::string account = last.blames == Blames::kAddress ? "" : last.account;
   RefusalTally at_hop, at_destination, of_sender;
   for (const LoggedRefusal& one : hop->second) {
     if (one.started <= std::max(since, last.started - kLifetime) || one.cause != last.cause ||
         one.blames != last.blames || (one.is_weak && !last.is_weak) ||
-        (!source.empty() && one.source != source)) {
+        (source.empty() ? one.account != last.account : one.source != source)) {
       continue;
     }
     if (!one.hop_works) at_hop.Add(one);
@@ -116,12 +118,12 @@ std::optional<RefusalLog::Finding> RefusalLog::Explain(const LoggedRefusal& last
   if (last.blames != Blames::kOnlySender) {
     if (!last.hop.empty() &&
         at_hop.Suffices(senders, last.is_weak ? kWeakDomainsToPause : kSeveral)) {
-      return Finding{{.kind = PausedKind::kNextHop, .place = last.hop, .source = source},
-                     at_hop.messages.size(),
-                     at_hop.refusals};
+      const PausedMail whole{.kind = PausedKind::kNextHop, .place = last.hop, .source = source};
+      return Finding{account.empty() ? whole : PausedMail{.sender = account},
+                     at_hop.messages.size(), at_hop.refusals};
     }
     if (at_destination.Suffices(senders, 1)) {
-      return Finding{{.place = last.destination, .source = source},
+      return Finding{{.place = last.destination, .sender = account, .source = source},
                      at_destination.messages.size(),
                      at_destination.refusals};
     }

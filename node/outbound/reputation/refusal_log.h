@@ -31,6 +31,9 @@ struct LoggedAttempt {
   std::string sender;  // SenderDomainOf().
   std::string queue_id;
   absl::Time started;
+  // The sender of a smarthost route for one sender. Such a route has its own account at the next
+  // hop, so its refusals pause only that sender, and only its own deliveries refute them.
+  std::string account = {};
 };
 
 struct LoggedRefusal : LoggedAttempt {

@@ -38,6 +38,15 @@ bool NamesMessageOrSender(const smtp::ReplyMeaning& meaning) {
   return meaning.IsCertainly(ReplyCause::kContent) || meaning.IsCertainly(ReplyCause::kSender);
 }
 
+// A permanent refusal that has no evidence of its own, and no certain cause in one message.
+bool CountsInSeries(const smtp::RecipientOutcome& one, bool configured) {
+  const smtp::ReplyMeaning& meaning = one.answer.meaning;
+  return one.outcome == OutcomeClass::kPermanent && one.answer.from_remote &&
+         one.phase >= smtp::Phase::kMail && !meaning.rule && meaning.cause != ReplyCause::kSize &&
+         meaning.cause != ReplyCause::kNoSuchRecipient && !SuggestsWiderFault(one, configured) &&
+         !IsUnrecognized(one);
+}
+
 bool IsAboutSender(ReplyCause cause) {
   return cause == ReplyCause::kSpf || cause == ReplyCause::kSenderDomain;
 }
@@ -84,6 +93,11 @@ bool SuggestsWiderFault(const smtp::RecipientOutcome& refusal, bool configured) 
          (refusal.about == smtp::About::kAddress && refusal.phase == smtp::Phase::kMail);
 }
 
+bool MayRefuseAccount(const smtp::RecipientOutcome& refusal) {
+  return CountsInSeries(refusal, /*configured=*/true) && refusal.phase != smtp::Phase::kRcpt &&
+         !NamesMessageOrSender(refusal.answer.meaning);
+}
+
 struct WideRefusals::Case {
   const AttemptTask& task;
   const AttemptReport& report;
@@ -97,7 +111,10 @@ struct WideRefusals::Case {
 
   LoggedAttempt Attempt() const {
     return {path.hop,      task.destination, path.used, SenderDomainOf(task.mailer.sender),
-            task.queue_id, report.started};
+            task.queue_id, report.started,   Account()};
+  }
+  std::string Account() const {
+    return narrows_pauses && configured && Route().pattern == "*" ? Route().sender : "";
   }
   WideFacts FactsOn(ReplyCause cause) const {
     return {cause, task.source ? task.source->history : command::SourceHistory(), FirstInterval()};
@@ -142,7 +159,7 @@ struct WideRefusals::Case {
   // It may be about our account, and then the smarthost would refuse the DSN too.
   bool IsUnclearAtSmarthost(const smtp::RecipientOutcome& one) const {
     return SeriesOf(one) == RefusalSeries::kNextHopFails && Route().pattern == "*" &&
-           one.phase != smtp::Phase::kRcpt && !NamesMessageOrSender(one.answer.meaning);
+           MayRefuseAccount(one);
   }
   bool AcceptsOtherSenders() const {
     return HasPause([this](const Pause& pause) {
@@ -165,19 +182,13 @@ struct WideRefusals::Case {
 RefusalSeries WideRefusals::Case::SeriesOf(const smtp::RecipientOutcome& one) const {
   using enum RefusalSeries;
   const smtp::ReplyMeaning& meaning = one.answer.meaning;
-  if (!narrows_pauses || one.outcome != OutcomeClass::kPermanent || !one.answer.from_remote ||
-      one.phase < smtp::Phase::kMail || meaning.rule || meaning.cause == ReplyCause::kSize) {
-    return kNothing;
-  }
-  // These have evidence of their own.
-  if (hosted || SuggestsWiderFault(one, configured) || IsUnrecognized(one) ||
-      meaning.cause == ReplyCause::kNoSuchRecipient || (path.pooled && IsAboutAddress(one))) {
+  if (!narrows_pauses || hosted || !CountsInSeries(one, configured) ||
+      (path.pooled && IsAboutAddress(one))) {
     return kNothing;
   }
   const bool refuses_bulk = task.mailer.subqueue.bulk && one.phase > smtp::Phase::kRcpt &&
                             meaning.scope != smtp::ReplyScope::kMailbox;
-  // Otherwise other mail for that host has other addresses or credentials.
-  const bool speaks_for_hop = configured && !path.pooled && Route().sender.empty() && !Route().lmtp;
+  const bool speaks_for_hop = configured && Route().sender == Account() && !Route().lmtp;
   if (refuses_bulk && (!speaks_for_hop || NamesMessageOrSender(meaning))) return kBulkMailIsRefused;
   return speaks_for_hop ? kNextHopFails : kNothing;
 }
@@ -219,7 +230,7 @@ LoggedRefusal::Blames WideRefusals::Case::Blame(const smtp::RecipientOutcome& on
   const PoolSettings* const pools = policy->settings().pools.get();
   if (path.pooled || (is_address && pools != nullptr && !pools->by_name.empty()))
     return kOnlySender;
-  if (!policy->RouteFor(task.destination, task.mailer.sender).sender.empty()) return kOnlySender;
+  if (Route().sender != Account()) return kOnlySender;
   if (IsAboutSender(one.answer.meaning.cause)) return kSender;
   if (is_address && (history.blocked_size() > 1 || path.addresses.size() > 1)) return kSender;
   if (!one.answer.meaning.certain && !is_weak) return kSender;
@@ -437,7 +448,9 @@ bool WideRefusals::FollowEvidence(const Case& of, const LoggedRefusal& refusal) 
   const std::string whose = mail.source + mail.sender;
   Begin(of, mail,
         format("the {} rejects all mail from {}: {} ({} messages in a row)",
-               mail.kind == PausedKind::kNextHop ? "next hop" : "destination",
+               mail.place == refusal.destination && mail.kind == PausedKind::kDestination
+                   ? "destination"
+                   : "next hop",
                whose.empty() ? "this cluster" : whose, refusal.reply, found->messages),
         {.cause = refusal.cause}, found->refusals);
   return true;

@@ -26,6 +26,8 @@ namespace holdfast::node {
 
 // `configured`: a route or a hosted domain names the host.
 bool SuggestsWiderFault(const smtp::RecipientOutcome& refusal, bool configured);
+// Whether a smarthost may mean our account with it, although the words do not say so.
+bool MayRefuseAccount(const smtp::RecipientOutcome& refusal);
 
 class WideRefusals {
  public:

@@ -355,6 +355,32 @@ TEST_F(SmarthostRefusalsTest, RefusalsInThreeDomainsPauseItWithoutABounce) {
   }
 }
 
+TEST_F(SmarthostRefusalsTest, MailInAPoolPausesItToo) {
+  path_.pooled = true;
+  for (int i = 0; i < 5; ++i)
+    ASSERT_EQ(Attempt(Mail(format("d{}.test", i)), kForeignReply), "deferred");
+  EXPECT_EQ(InForce(), "[next hop mx.test]");
+}
+
+TEST_F(SmarthostRefusalsTest, ARouteForOneSenderIsPausedAlone) {
+  settings_ = ReadPolicy(R"(routes { destination: "*" next_hop: "[mx.test]" }
+      routes { destination: "*" sender: "@shop.test" next_hop: "[mx.test]" })")
+                  .settings;
+  Commit();
+  for (int i = 0; i < 5; ++i) {
+    const Task other = Mail();
+    other->mailer.sender = "ann@other.test";
+    Attempt(other, "");
+    ASSERT_EQ(Attempt(Mail(format("d{}.test", i)), kForeignReply), "deferred");
+  }
+  ASSERT_EQ(InForce(), "[sender @shop.test]");
+  clock_.Advance(absl::Minutes(1));
+  const Task trial = Mail();
+  ASSERT_TRUE(BecomesTrial(trial));
+  Attempt(trial, "");
+  EXPECT_EQ(InForce(), "");
+}
+
 TEST_F(SmarthostRefusalsTest, OneRefusalIsFinalAfterADeliveryOrAnHour) {
   const Task refuted = Mail(), idle = Mail();
   EXPECT_EQ(Attempt(refuted, kForeignReply), "deferred");

@@ -89,6 +89,8 @@ def explain_takes_the_context(world):
                  ["policy", ""], "from an MX host and from a route")
     expect_equal(explained(world, "550 5.1.1 User unknown", "--stage", "mail")["bounce_class"], "policy", "at MAIL")
     expect_equal(explained(world, "550-No such\r\n550 user")["cause"], "unknown_recipient", "two lines")
+    ended = explained(world, "550 Your subscription has ended", "--stage", "data", "--configured")
+    expect("first deferred" in ended["action"], ended)
     basic = explained(world, "550 5.7.30 Basic authentication is not supported", "--stage", "auth")
     expect("oauth" in basic["advice"], basic)
     for flags in ([], ["--reply", "250 Ok"], ["--reply", ""], ["--reply", "550 x", "--stage", "y"],
