@@ -155,6 +155,16 @@ bool BeginsWithStatus(std::string_view text) {
   return ParseStatus(text.substr(0, text.find(' '))).has_value();
 }
 
+std::string ReplyAsReceived(std::string stored) {
+  const size_t ours = stored.find(' ') + 1;
+  const size_t theirs = stored.find(' ', ours) + 1;
+  if (theirs > ours && BeginsWithStatus(stored.substr(ours)) &&
+      BeginsWithStatus(stored.substr(theirs))) {
+    stored.erase(ours, theirs - ours);
+  }
+  return stored;
+}
+
 std::string ExplainStatus(std::string_view enhanced, uint32_t code, ReplyTopic topic,
                           std::string_view domain) {
   const std::string clean = CleanEnhanced(enhanced, code, true);

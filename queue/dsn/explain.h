@@ -24,5 +24,7 @@ std::string CleanEnhanced(std::string_view enhanced, uint32_t code, bool failed)
 // A remote's words begin with its own enhanced code, which need not be the one that we keep beside
 // them: nobody wants to read both.
 bool BeginsWithStatus(std::string_view text);
+// Some rows store a reply as "554 4.7.1 5.7.1 ...", with our status before its own. Removes ours.
+std::string ReplyAsReceived(std::string stored);
 
 }  // namespace holdfast::queue

@@ -46,17 +46,6 @@ std::string MicrosText(int64_t us) {
   return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixMicros(us), absl::UTCTimeZone());
 }
 
-// A refusal that was deferred is stored as "554 4.7.1 5.7.1 ...", with our status before its own.
-std::string ReplyAsReceived(std::string reason) {
-  constexpr size_t kCodeBytes = 4;
-  const size_t end = reason.find(' ', kCodeBytes);
-  if (end != std::string::npos && queue::BeginsWithStatus(reason.substr(kCodeBytes)) &&
-      queue::BeginsWithStatus(reason.substr(end + 1))) {
-    reason.erase(kCodeBytes, end + 1 - kCodeBytes);
-  }
-  return reason;
-}
-
 absl::Status InvalidName(std::string_view what, std::string_view text) {
   return MakeStatus(absl::StatusCode::kInvalidArgument, "invalid {} `{}`", what,
                     text.substr(0, 255));
@@ -416,7 +405,7 @@ absl::StatusOr<admin::KeptCopy> DescribeCopy(const queue::TablesReader& rows,
   out.set_outcome(absl::AsciiStrToLower(queue::rows::DeadLetter::End_Name(letter.end())));
   out.set_dsn(absl::AsciiStrToLower(queue::rows::DeadLetter::Dsn_Name(letter.dsn())));
   out.set_cause(letter.cause().name());
-  out.set_reason(ReplyAsReceived(letter.reason()));
+  out.set_reason(queue::ReplyAsReceived(letter.reason()));
   out.set_ended_by(letter.ended_by());
   out.set_in_doubt(letter.in_doubt());
   out.set_redirected_to(letter.redirected_to());

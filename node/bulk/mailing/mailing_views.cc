@@ -53,18 +53,6 @@ void AddMailingReceivers(const queue::rows::MailingStatsRow& stats, admin::Maili
   if (others.ByteSizeLong() > 0) *mailing->add_receivers() = others;
 }
 
-// The stored example has our status before the remote's, if they differ.
-std::string ExampleWithOneStatus(const queue::rows::ReasonCount& row) {
-  std::string example = row.example();
-  const size_t ours = example.find(' ') + 1;
-  const size_t theirs = example.find(' ', ours) + 1;
-  if (theirs > ours && queue::BeginsWithStatus(example.substr(ours)) &&
-      queue::BeginsWithStatus(example.substr(theirs))) {
-    example.erase(ours, theirs - ours);
-  }
-  return example;
-}
-
 // The rows count each enhanced status code of a reason separately.
 void AddMailingFailureReasons(const queue::rows::MailingStatsRow& stats, admin::Mailing* mailing) {
   std::map<std::string, admin::MailingFailureReason*> known;
@@ -73,7 +61,7 @@ void AddMailingFailureReasons(const queue::rows::MailingStatsRow& stats, admin::
     if (one == nullptr) {
       one = mailing->add_failure_reasons();
       one->set_reason(row.reason());
-      one->set_example(ExampleWithOneStatus(row));
+      one->set_example(queue::ReplyAsReceived(row.example()));
     }
     one->set_recipients(ShownCount(one->recipients() + row.recipients()));
   }
