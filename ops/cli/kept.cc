@@ -94,7 +94,7 @@ void PrintSkipped(const admin::SkippedCopies& skipped, const admin::RedeliverBeg
          "removed during delivery, so it may or may not have arrived (add --include in-doubt)"},
         {skipped.suppressed(), suppressed.c_str()},
         {skipped.suppressed_by_policy(), "the address is in the policy's `suppressions`"},
-        {skipped.suspended(), "the user is suspended or was removed"},
+        {skipped.suspended(), "the user is paused or was removed"},
         {skipped.waiting(), "an earlier redelivery is still queued"}}) {
     if (count > 0) session.out() << format("{} {}: {}\n", verb, CountOf(count, "recipient"), why);
   }

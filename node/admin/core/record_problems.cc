@@ -49,7 +49,7 @@ std::vector<Problem> UserProblems(const RecordSnapshot& records) {
     if (!user.stopped_by_itself()) continue;
     const Remedy remedy{"user start", {row.name}};
     problems.push_back({Problem::kUserSuspended, row.name,
-                        format("{} is suspended: {}", row.name, user.stopped_reason()), remedy,
+                        format("{} is paused: {}", row.name, user.stopped_reason()), remedy,
                         "; to let it send again, run "});
   }
   return problems;

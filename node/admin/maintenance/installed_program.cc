@@ -65,7 +65,7 @@ absl::StatusOr<std::string> OutputOf(std::vector<std::string> words) {
   if (error == 0) {
     if (!ReadOutput(ends[0], &output)) {
       kill(child, SIGKILL);
-      output += " (timed out)";
+      output = format("`{}` did not finish within {}", words[1], absl::FormatDuration(kRunTimeMax));
     }
     waitpid(child, &state, 0);
   }

@@ -421,7 +421,7 @@ absl::Status UserService::Remove(const AdminCall& call, const admin::UserRemoveR
     hold.verb = command::ChangeMailing::PAUSE;
     hold.user = name;
     hold.actor = call.actor;
-    hold.reason = "the user was removed while suspended";
+    hold.reason = "the user was removed while paused";
     HOLDFAST_RETURN_IF_ERROR(
         ActOnUserMailings(parts_.groups, parts_.queue_groups, parts_.clock, hold, call.deadline)
             .status());

@@ -105,7 +105,7 @@ admin::Mailing DetailsOfMailing(const MailingParts& parts, const queue::MailingS
   const std::optional<record::User> user = FindUser(*parts.records.Current(), envelope.auth_user());
   if (user && user->stopped() && status.stats.unexpanded() > 0 && details.state() == "sending") {
     details.clear_waiting_reasons();
-    details.add_waiting_reasons(format("the user {} is suspended", envelope.auth_user()));
+    details.add_waiting_reasons(format("the user {} is paused", envelope.auth_user()));
   }
   return details;
 }

@@ -141,7 +141,7 @@ std::optional<ApiProblem> AuthenticateApiKey(std::string_view authorization, Api
   throttle.OnSuccess(attempt, request->received);
   if (user->stopped()) {
     return ApiProblem{403, "user_suspended",
-                      format("User {} is suspended; contact your postmaster.", stored.user())};
+                      format("User {} is paused; contact your postmaster.", stored.user())};
   }
   const auto& scopes = stored.scopes();
   if (std::find(scopes.begin(), scopes.end(), ScopeName(scope)) == scopes.end()) {

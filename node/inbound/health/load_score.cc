@@ -119,6 +119,8 @@ void LoadScore::Judge(absl::Duration now) {
     state_.refusing = false;
   }
   state_.reason = ReasonText(state_.part);
+  if (state_.overloaded && state_.permille < kOverloadedPermille)
+    state_.reason += " and was exceeded recently";
   state_.refuse_reason = ReasonText(state_.refuse_part);
 }
 
