@@ -43,9 +43,3 @@ struct CheckVoidify {
       ? (void)0                                       \
       : ::holdfast::CheckVoidify() &                  \
             ::holdfast::CheckFailure(__FILE__, __LINE__, #condition).stream()
-
-#ifdef NDEBUG
-#define HOLDFAST_DCHECK(condition) HOLDFAST_CHECK(true || (condition))
-#else
-#define HOLDFAST_DCHECK(condition) HOLDFAST_CHECK(condition)
-#endif

@@ -17,18 +17,14 @@ enum class Feature : uint32_t {
   kRichEnvelopes = 2,  // Fields of Enqueue that 0.1.0 does not know.
   kSharedStsPolicies = 2,
 
-  kApiKeys = 3,
-  kDebugDialogues = 3,
   kFeedback = 3,  // Asynchronous bounces, complaints and webhooks.
   kKeptCopies = 3,
   kMailings = 3,
   kPortPauses = 3,  // Older builds ignore the pause of a next hop with a port.
   kRestartLock = 3,
-  kRevocation = 3,
   kStreams = 3,
   kTables = 3,
 
-  kAccounts = 4,
   kAnnouncements = 4,
   kApiStream = 4,
   kCampaignParts = 4,

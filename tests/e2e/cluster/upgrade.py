@@ -108,9 +108,9 @@ def the_level_is_raised_under_load(world):
     loads = cluster_world.Loads("raise", cluster.nodes)
     loads.wait_for(20)
     for node in cluster.nodes:
-        cases.wait_until(lambda node=node: cluster.status(node)["feature_level_possible"] == 4, 20,
+        cases.wait_until(lambda node=node: cluster.status(node)["feature_level_possible"] == 5, 20,
                          lambda node=node: f"possible with all nodes new: {cluster.status(node)['nodes']}")
-    cases.expect("all nodes support 4: `holdfast cluster raise-level`" in world.node(3).cli("cluster", "status").stdout,
+    cases.expect("all nodes support 5: `holdfast cluster raise-level`" in world.node(3).cli("cluster", "status").stdout,
                  "advice for people")
     answer = json.loads(raised_by(world.node(2), "--to", "2", "--output", "json").stdout)
     cases.expect_equal((answer["level"], answer["before"], answer["done"]), (2, 1, True), "level, before, done")
@@ -208,7 +208,7 @@ def a_plain_raise_stops_at_the_oldest_build(world):
     return f"{result.line()}; equal replicas: {equal}"
 
 
-def only_the_unreleased_level_needs_a_flag(world):
+def the_newest_level_needs_no_flag(world):
     asked, node = world.node(1), world.node(3)
     node.program = LEVEL_3
     node.start()
@@ -219,9 +219,6 @@ def only_the_unreleased_level_needs_a_flag(world):
     cases.wait_until(lambda: hear_each_other(world.cluster, 3, LEVELS[TODAY]), 20,
                      lambda: f"{world.cluster.status(asked)}")
     raised_by(asked)
-    wait_level(world.cluster, 4)
-    refuses(asked, "feature level 5 is not released yet")
-    raised_by(asked, "--unreleased")
     wait_level(world.cluster, 5)
     return f"equal replicas: {world.cluster.compare_replicas()}"
 
@@ -232,8 +229,8 @@ def raised_in_time(cluster, leave, come_back, refusals):
     `refusals`: what a raise says that came too late."""
     asked = cluster.nodes[0]
     for _ in range(TRIES):
-        cases.wait_until(lambda: cluster.status(asked)["feature_level_possible"] == 4, 20,
-                         lambda: f"all nodes speak 4: {cluster.status(asked)}")
+        cases.wait_until(lambda: cluster.status(asked)["feature_level_possible"] == 5, 20,
+                         lambda: f"all nodes speak 5: {cluster.status(asked)}")
         leave()
         run = raise_level(asked, "--to", "2")
         if run.returncode == 0:
@@ -333,7 +330,7 @@ def main():
             counter.run("the new build comes back", the_new_build_comes_back, world)
             counter.run("the old build does not join", the_old_build_does_not_join, world)
             counter.run("a plain raise stops at the oldest build", a_plain_raise_stops_at_the_oldest_build, world)
-            counter.run("only the unreleased level needs a flag", only_the_unreleased_level_needs_a_flag, world)
+            counter.run("the newest level needs no flag", the_newest_level_needs_no_flag, world)
             if counter.failed:
                 cluster.print_logs()
         counter.run("who missed the raise gets nothing with the old build",
