@@ -12,6 +12,7 @@ import contextlib
 import itertools
 import pathlib
 import re
+import shlex
 import shutil
 import smtplib
 import subprocess
@@ -103,6 +104,9 @@ class World:
             subprocess.run([*self.cluster.links.host(number).enter, "nft", "flush", "ruleset"], check=True)
         start = time.monotonic()
         self.cluster.wait_spread()
+        # A reused connection that stalls also pauses its address, and the next case's mail would then avoid it.
+        for action in self.cluster.node(1).cli_json("action", "list")["actions"]:
+            self.cluster.node(1).cli(*shlex.split(action["command"])[1:])
         return time.monotonic() - start
 
 
