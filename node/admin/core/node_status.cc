@@ -55,7 +55,7 @@ std::vector<Problem> NodeStatus::SharedProblems() const {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const absl::Time now = parts_.clock.Now();
   std::vector<Problem> all;
-  const RefusedLoginMap logins = RefusedLogins(parts_.queues.logins(), *policy,
+  const RefusedLoginMap logins = RefusedLogins(parts_.queues.logins(), parts_.health, *policy,
                                                parts_.cluster.beats(), parts_.clock.SinceBoot());
   for (const std::vector<Problem>& some :
        {parts_.dead_letters.Problems(now), SecretProblems(*records, now),

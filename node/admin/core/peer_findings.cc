@@ -65,12 +65,14 @@ peer_call::Absence AbsenceOf(const Problem& problem) {
   return absence;
 }
 
-RefusedLoginMap RefusedLogins(const ProviderAuthGate& gate, const PolicySnapshot& policy,
-                              const BeatTable& beats, absl::Duration now) {
+RefusedLoginMap RefusedLogins(const ProviderAuthGate& gate, const NodeHealth& health,
+                              const PolicySnapshot& policy, const BeatTable& beats,
+                              absl::Duration now) {
   RefusedLoginMap logins;
   for (auto& [login, reason] : gate.Refused(policy)) logins[FindingText(login)] = std::move(reason);
+  if (!health.cannot_lead().empty()) logins.clear();
   for (const auto& [node, heard] : beats.All()) {
-    if (now - heard.heard >= kSilentAfter) continue;
+    if (now - heard.heard >= kSilentAfter || !heard.beat.fitness().cannot_lead().empty()) continue;
     for (const peer_call::RefusedLogin& one : heard.beat.refused_logins()) {
       logins.try_emplace(one.login(), one.reason());
     }

@@ -43,10 +43,11 @@ std::vector<Problem> LocalProblems(const LocalSources& sources);
 void AddFindings(const std::vector<Problem>& problems, const RefusedLoginMap& logins,
                  peer_call::Beat* beat);
 
-// The refused logins of this node and of all peers that are not silent. `now` is
-// Clock::SinceBoot().
-RefusedLoginMap RefusedLogins(const ProviderAuthGate& gate, const PolicySnapshot& policy,
-                              const BeatTable& beats, absl::Duration now);
+// The refused logins of this node and of all peers that are not silent. No mail waits for a node
+// that cannot lead, so its logins are left out. `now` is Clock::SinceBoot().
+RefusedLoginMap RefusedLogins(const ProviderAuthGate& gate, const NodeHealth& health,
+                              const PolicySnapshot& policy, const BeatTable& beats,
+                              absl::Duration now);
 
 // One for each distinct reason.
 std::vector<Problem> LoginProblems(const RefusedLoginMap& logins, const PolicySnapshot& policy);

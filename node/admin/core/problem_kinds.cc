@@ -17,8 +17,8 @@ constexpr ProblemTraits kProblemKinds[] = {
      "Copy secrets.key to it from another node. Other nodes deliver its mail until it recovers."},
     {Problem::kNoOutboundPath, "no_outbound_path", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "The node reaches none of the next hops that other nodes reach",
-     "Check its firewall, routing and DNS resolver. Other nodes deliver its mail until it "
-     "recovers."},
+     "Check its firewall, routing and DNS resolver, and that the next hop allows its address. "
+     "Other nodes deliver its mail until it recovers."},
     {Problem::kSessionsFull, "sessions_full", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "All SMTP sessions of the node are in use",
      "Find the clients that keep connections open, or raise sessions_max."},

@@ -60,7 +60,7 @@ void AddPauses(const PolicySnapshot& policy, const Clock& clock,
 }
 
 RefusedLoginMap ClusterLogins(const AdminParts& parts, const PolicySnapshot& policy) {
-  return RefusedLogins(parts.queues.logins(), policy, parts.cluster.beats(),
+  return RefusedLogins(parts.queues.logins(), parts.health, policy, parts.cluster.beats(),
                        parts.clock.SinceBoot());
 }
 

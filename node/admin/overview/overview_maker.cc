@@ -307,8 +307,9 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestina
     ReportLeaderlessGroups(GroupsWithoutLeader(cluster), &response);
   }
 
-  const RefusedLoginMap logins = RefusedLogins(parts_.queues.logins(), *parts_.policy.Current(),
-                                               parts_.beats, parts_.clock.SinceBoot());
+  const RefusedLoginMap logins =
+      RefusedLogins(parts_.queues.logins(), parts_.health, *parts_.policy.Current(), parts_.beats,
+                    parts_.clock.SinceBoot());
   std::vector<DestinationFacts> destinations = Destinations(queue, logins, now);
   SummarizeHosted(now, &destinations, &response);
   AskAbout(&destinations, now);

@@ -150,7 +150,11 @@ def a_login_is_refused_from_one_node(stack):
     wait_until(lambda: sorted(world.host.delivered()) == sent, SECONDS, second.log_tail, 0.2)
     seconds = time.monotonic() - start
     expect_equal(len(world.bad_host.said("AUTH")), 1, "refused logins")
-    wait_until(lambda: "outbound path" in first.cli("overview", check=False).stdout, SECONDS, "the cause", 1)
+
+    def blames_only_the_node(asked):
+        overview = asked.cli("overview", check=False).stdout
+        return "outbound path" in overview and "secret set" not in overview
+    wait_until(lambda: all(map(blames_only_the_node, world.nodes)), SECONDS, "the overview names the cause", 1)
     world.bad_host.answers = {}
     second.cli("route", "test", "far.test")
     world.wait_home()
