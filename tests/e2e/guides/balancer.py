@@ -53,7 +53,7 @@ def a_stranger_is_one(place: guide_site.Place) -> None:
     said = wait_until(lambda: (text := said_to(STRANGER)) and "250" in text and text, guide_site.MAIL_SECONDS,
                       "HAProxy has found the node")
     expect("550 5.7.1" in said, said)
-    expect("550" not in said_to(FRIEND), f"not known by its address:\n{place.said()[-1500:]}")
+    expect("550 5." not in said_to(FRIEND), f"not known by its address:\n{place.said()[-1500:]}")
     expect(f"client={STRANGER}" in place.said(), "the log names another client")
 
 

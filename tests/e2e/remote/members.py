@@ -131,7 +131,7 @@ def any_member_moves_the_primary_of_a_backup_mx(site: Site) -> None:
 
 
 def a_wiped_node_regains_its_services(site: Site) -> None:
-    expect("7443" not in (site.folders[3] / "etc/node.textproto").read_text(), "the node file has the console")
+    expect(":7443" not in (site.folders[3] / "etc/node.textproto").read_text(), "the node file has the console")
     site.run("kill $(cat /run/pid) && flock /run/service find /var/lib/holdfast -mindepth 1 -delete", 3)
     expect_equal(listening(site, 7443), [], "consoles")
     site.run("systemctl start", 3)

@@ -210,14 +210,17 @@ export const dialogs = {
     );
     const { id } = await cluster.send({ to: [gone, got], subject: "Invoice 20417" });
     await reaches(cluster, `${id} status:bounced`);
+    // The bare code can occur in a Message-ID or a port.
+    const refusal = /550 5\.1\.1/;
     for (const query of [got, "erna 20417"]) {
       await user.search(query);
       await panel(user).waitFor({ state: "hidden" });
       await user.click(got);
       await user.sees(/^For erna@four\.example: Delivered .* has 1 other recipient\.$/);
-      assert.doesNotMatch(await panel(user).innerText(), /550/);
+      assert.doesNotMatch(await panel(user).innerText(), refusal);
     }
     await panel(user).getByLabel("Recipient").selectOption(gone);
+    await user.sees(refusal, panel(user));
     await user.submit("Redeliver", { "Deliver to": corrected });
     await user.sees(/Bounced .* Sent again to clerk@four\.example at .*, and delivered/);
     assert.match(
