@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/crc32c.h"
 #include "base/text.h"
 #include "node/outbound/pools/source.h"
 
@@ -96,12 +97,14 @@ absl::Duration OutboundMonitor::OnAttempt(const AttemptTask& task, const Attempt
   return is_expired ? check_.ExpiryDelay(target.name, now) : absl::ZeroDuration();
 }
 
-// All destinations behind one smarthost are one next hop for each login.
+// All destinations behind one smarthost are one next hop for each login. The name is logged, and a
+// user name may be an API key.
 std::string OutboundMonitor::NextHopName(const AttemptTask& task) {
   const RouteSettings& route =
       task.policy->RouteFor(task.destination, task.transaction.reverse_path);
   return format("{}:{}{}", route.kind == NextHopKind::kMx ? task.destination : route.host,
-                route.port, route.login ? " as " + route.login->user : "");
+                route.port,
+                route.login ? format(" (login {:08x})", Crc32c(route.login->user)) : "");
 }
 
 void OutboundMonitor::OnStall(const AttemptTask& task, std::string why) {

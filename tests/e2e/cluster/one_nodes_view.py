@@ -65,7 +65,7 @@ class World(cluster_module.Cluster):
         self.stack, self.fault, self.zones = stack, fault, []
         folder = stack.enter_context(tempfile.TemporaryDirectory())
         self.roots, key = certs.self_signed(folder, "mx.far.test")
-        tools.must(harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", f"{folder}/secrets")
+        tools.create_secrets_key(f"{folder}/secrets")
         usual = {"tls": certs.server_context(self.roots, key), "keywords": KEYWORDS}
         self.host = stack.enter_context(scripted_smtp.Host(GOOD, **usual))
         self.bad_host = stack.enter_context(scripted_smtp.Host(BAD, self.host.port, **{**usual, **fault.host}))
@@ -138,17 +138,29 @@ def a_refusal_that_no_other_node_overcomes_bounces(stack):
     return f"both bounced after {time.monotonic() - start:.1f} s"
 
 
-def a_login_is_refused_from_one_node(stack):
-    world = World(stack, Fault(host={"answers": {"AUTH": "535 5.7.8 Authentication failed"}}))
+def send_with_login(world):
+    """Returns the seconds until the mail of node 2 is delivered."""
     first, second, _ = world.nodes
     first.cli("secret", "set", "provider", input_text="password")
     first.apply_policy(policy_extra=f'routes {{ destination: "*" next_hop: "[mx.far.test]:{world.host.port}" '
-                                    'login { user: "ann" password_secret: "provider" } }')
+                                    'login { user: "api-key" password_secret: "provider" } }')
     wait_until(lambda: len({node.status()["policy_version"] for node in world.nodes}) == 1, SECONDS, "the policy")
     start = time.monotonic()
     sent = world.send(second, [f"user{number}@far.test" for number in range(6)])
     wait_until(lambda: sorted(world.host.delivered()) == sent, SECONDS, second.log_tail, 0.2)
-    seconds = time.monotonic() - start
+    return time.monotonic() - start
+
+
+def a_path_failure_does_not_show_the_user_name(stack):
+    world = World(stack, FAULTS["the port is closed"])
+    send_with_login(world)
+    log = world.nodes[1].log_text()
+    expect("event=cannot_lead" in log and "api-key" not in log, log[-3000:])
+
+
+def a_login_is_refused_from_one_node(stack):
+    world = World(stack, Fault(host={"answers": {"AUTH": "535 5.7.8 Authentication failed"}}))
+    seconds = send_with_login(world)
     expect_equal(len(world.bad_host.said("AUTH")), 1, "refused logins")
 
     def blames_only_the_node(asked):
@@ -156,7 +168,7 @@ def a_login_is_refused_from_one_node(stack):
         return "outbound path" in overview and "secret set" not in overview
     wait_until(lambda: all(map(blames_only_the_node, world.nodes)), SECONDS, "the overview names the cause", 1)
     world.bad_host.answers = {}
-    second.cli("route", "test", "far.test")
+    world.nodes[1].cli("route", "test", "far.test")
     world.wait_home()
     return f"delivered after {seconds:.0f} s"
 
@@ -175,7 +187,8 @@ def main():
         for name, fault in FAULTS.items():
             pool.submit(counter.run, name, with_stack, the_mail_moves_and_the_node_is_named, fault)
         for case in (a_mistyped_domain_bounces_unless_it_has_just_accepted_mail,
-                     a_refusal_that_no_other_node_overcomes_bounces, a_login_is_refused_from_one_node):
+                     a_refusal_that_no_other_node_overcomes_bounces, a_login_is_refused_from_one_node,
+                     a_path_failure_does_not_show_the_user_name):
             pool.submit(counter.run, case.__name__.replace("_", " "), with_stack, case)
     return counter.finish()
 
