@@ -4,6 +4,7 @@
 
 #include "node/admin/services/webhook_service.h"
 #include "node/http/webhooks/events_route.h"
+#include "node/replication/env/node_health.h"
 #include "node/runtime/history/history.h"
 
 namespace holdfast::node {

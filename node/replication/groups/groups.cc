@@ -1,6 +1,7 @@
 #include "node/replication/groups/groups.h"
 
 #include "base/log.h"
+#include "proto/command.pb.h"
 #include "queue/state/command_codec.h"
 
 namespace holdfast::node {

@@ -9,6 +9,7 @@
 
 #include "node/replication/control/control_state.h"
 #include "node/replication/control/control_tables.h"
+#include "node/replication/control/records.h"
 #include "node/replication/groups/fake_groups.h"
 #include "proto/command.pb.h"
 

@@ -13,6 +13,7 @@
 #include "node/outbound/suppression/mass_failure.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/replication/control/features.h"
+#include "node/runtime/dispatch/attempt_judge.h"
 #include "node/runtime/dispatch/group_duties.h"
 
 namespace holdfast::node {
