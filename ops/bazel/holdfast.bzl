@@ -3,7 +3,7 @@
 A directory has one library (holdfast_cc_package) and one test binary (holdfast_cc_package_test). Both find their
 files by glob. docs/design/build-and-tests.md has the reasons.
 
-`--define per_file=node/outbound/delivery` compiles that directory file by file, and `--define per_file=all` every directory.
+`--define per_file=node/outbound/delivery` compiles that directory file by file.
 """
 
 load("@package_versions//:system.bzl", "DEBIAN_12")
@@ -41,7 +41,6 @@ def unity_srcs(name, srcs):
     native.config_setting(name = name + "_per_file", define_values = {"per_file": native.package_name()})
     return select({
         ":" + name + "_per_file": srcs,
-        "//ops/bazel:all_per_file": srcs,
         "//conditions:default": [name + "_unity.cc"] + [src for src in srcs if src not in joined],
     })
 

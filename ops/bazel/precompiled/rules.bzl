@@ -5,10 +5,7 @@ load("@bazel_tools//tools/cpp:toolchain_utils.bzl", "find_cpp_toolchain")
 
 def precompiled_copts(name):
     """The `copts` of a target that uses the header `name` of this package."""
-    return select({
-        "//ops/bazel:all_per_file": [],  # That build looks for missing includes.
-        "//conditions:default": ["-include", "$(BINDIR)/ops/bazel/precompiled/%s.h" % name],
-    }) + select({
+    return ["-include", "$(BINDIR)/ops/bazel/precompiled/%s.h" % name] + select({
         "//ops/bazel/precompiled:ubsan": ["-fsanitize-ignorelist=ops/bazel/precompiled/ubsan_ignorelist.txt"],
         "//conditions:default": [],
     })
