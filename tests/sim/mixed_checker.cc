@@ -16,6 +16,8 @@ using Delivery = MixedHosts::Delivery;
 
 constexpr absl::Duration kUnrelatedDelayMax = absl::Minutes(1);
 constexpr absl::Duration kAfterRepairMax = absl::Minutes(16);
+// An attempt that a crash interrupts is repeated a minute after the failure is noticed.
+constexpr absl::Duration kAfterCrashMax = absl::Minutes(2);
 constexpr absl::Duration kRetryWaitMax = absl::Minutes(72);  // The default, with its jitter.
 constexpr absl::Duration kFirstDigestMax = absl::Hours(1);
 constexpr absl::Duration kQuarantineMin = absl::Hours(30 * 24 - 1);
@@ -198,12 +200,16 @@ void MixedChecker::OnRepair() {
   if (!checks_.repair) return;
   for (const auto& [key, recipient] : recipients_) {
     if (recipient.has_ended || recipient.expected == Delivery::kNotRequired) continue;
-    const absl::Duration deadline =
-        std::max(now() + kAfterRepairMax, recipient.next_retry + absl::Minutes(1));
-    parts_.shared.loop.At(deadline, [this, key = key] {
-      if (!recipients_.at(key).has_ended) Fail(key, "still waits after the repair");
-    });
+    ExpectEnd(key, std::max(now() + kAfterRepairMax, recipient.next_retry + absl::Minutes(1)));
   }
+}
+
+void MixedChecker::ExpectEnd(const std::string& key, absl::Duration deadline) {
+  parts_.shared.loop.At(deadline, [this, key] {
+    if (recipients_.at(key).has_ended) return;
+    if (now() < crashed_at_ + kAfterCrashMax) return ExpectEnd(key, crashed_at_ + kAfterCrashMax);
+    Fail(key, "still waits after the repair");
+  });
 }
 
 bool MixedChecker::AwaitsDelivery() const {

@@ -59,6 +59,7 @@ class MixedChecker final : public RemoteScript {
   void OnSubmit(const MixedMessage& message) { messages_[message.token] = message; }
   void OnEvent(const queue::Event& event);
   void OnRepair();
+  void OnCrash() { crashed_at_ = now(); }
 
   // Whether mail that must be delivered is still queued.
   bool AwaitsDelivery() const;
@@ -85,6 +86,7 @@ class MixedChecker final : public RemoteScript {
   void CheckDelay(const std::string& key, int minutes);
   void OnEnded(const std::string& key, const queue::RecipientFinal& ended);
   void OnQuarantineEnded(const std::string& key);
+  void ExpectEnd(const std::string& key, absl::Duration deadline);
   void ExpectDigest(const std::string& key);
   void OnDigest(std::string_view content);
   std::optional<queue::rows::DeadLetter> DeadLetterOf(const Recipient& recipient) const;
@@ -96,6 +98,7 @@ class MixedChecker final : public RemoteScript {
   std::map<uint64_t, MixedMessage> messages_;    // By token.
   std::map<std::string, Recipient> recipients_;  // Those that were queued, by RecipientKey().
   bool repaired_ = false;
+  absl::Duration crashed_at_ = -absl::InfiniteDuration();
   bool digest_is_due_ = false;
   std::optional<absl::Duration> digest_at_;
   std::string digest_;                             // The last one.

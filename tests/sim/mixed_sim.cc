@@ -391,6 +391,7 @@ class MixedSim {
     for (const auto& node : nodes_) {
       if (!node->host().LeadershipOf(group).leading) continue;
       ++counts_["crashes"];
+      mixed_.OnCrash();
       node->Crash();
       return loop_.After(absl::Seconds(90) * rng_.Unit(),
                          [this, node = node.get(), skipped = skipped_] {
