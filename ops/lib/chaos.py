@@ -320,7 +320,7 @@ def play(options, directory):
             policy += chaos_mailing.policy(chaos_features.MAILING_POOL if options.features else "")
             # A node looks up the sending domain of a new mailing.
             dns = stack.enter_context(dns_responder.Responder({}, address=links.hub))
-            resolver = f'resolver {{ forwarders: "{links.hub}:{dns.port}" }}\n'
+            resolver = f'resolver {{ forwarders: "{links.hub}:{dns.port}" trust_anchor_file: "off" }}\n'
         features = chaos_features.Features(stack, directory, sink.port, mailing) if options.features else None
         receiver_port = features.port if features else sink.port
         routes["*"] = f"[{links.hub}]:{receiver_port}"
