@@ -50,7 +50,11 @@ def recipients_in_doubt(node):
     pages = node.cli("queue", "list", "--state", "in-doubt", "--limit", "0", "--output", "json").stdout.splitlines()
     found = set()
     for queue_id in [entry["queue_id"] for page in pages for entry in json.loads(page).get("messages", [])]:
-        shown = node.cli_json("queue", "show", queue_id)
+        answer = node.cli("--output", "json", "queue", "show", queue_id, check=False)
+        if f"no message {queue_id} " in answer.stderr:
+            continue  # The node has meanwhile settled the attempt from its notes, so it excuses no duplicate.
+        cases.expect(answer.returncode == 0, answer.stderr)
+        shown = json.loads(answer.stdout)
         identity = shown["message_id"].strip("<>").partition("@")[0]
         found |= {(identity, one["address"].lower()) for one in shown["recipients"] if one["outcome"] == "in doubt"}
     return found
