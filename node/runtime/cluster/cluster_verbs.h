@@ -101,6 +101,9 @@ class ClusterVerbs {
   bool IsAlive(NodeId node) const;
   // Whether every group can spare it, by the list of that version.
   absl::Status MayRemoveNow(NodeId node, uint64_t* version) const;
+  // Waits a few seconds at most until Status() lists the node, or no longer does. That list is
+  // updated once a second, and the caller's next command is planned from it.
+  void AwaitListed(NodeId node, bool listed, absl::Time deadline) const;
   // Counts how far the groups are, until `done` says that it is enough.
   absl::Status AwaitMembers(NodeId node, NodeId replaced, bool leaving, absl::Time deadline,
                             admin::ClusterMembersResponse* response) const;

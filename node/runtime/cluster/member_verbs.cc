@@ -105,6 +105,7 @@ absl::Status ClusterVerbs::Join(const admin::ClusterJoinRequest& request, const 
   }
   HOLDFAST_RETURN_IF_ERROR(parts_.room.CheckAddress(request.address()));
   if (request.odd_voters() && WasAdded(request, parts_.cluster.nodes())) {
+    AwaitListed(node, /*listed=*/true, deadline);
     return AwaitMembers(node, replaces, /*leaving=*/false, absl::InfinitePast(), response);
   }
   const std::vector<NodeId> members = parts_.room.nodes();
@@ -135,6 +136,7 @@ absl::Status ClusterVerbs::Join(const admin::ClusterJoinRequest& request, const 
   add.set_odd_voters(request.odd_voters());
   add.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   HOLDFAST_RETURN_IF_ERROR(Decide(std::move(command), deadline - kMemberAnswerTime));
+  AwaitListed(node, /*listed=*/true, deadline);
   // Who waits for others may do so for days: their machines are still to be installed.
   const absl::Time until = request.odd_voters() ? absl::InfinitePast() : deadline;
   return AwaitMembers(node, replaces, /*leaving=*/false, until, response);
@@ -225,6 +227,16 @@ absl::Status ClusterVerbs::Remove(const admin::ClusterRemoveRequest& request,
   return absl::OkStatus();
 }
 
+void ClusterVerbs::AwaitListed(NodeId node, bool listed, absl::Time deadline) const {
+  if (node == parts_.self) return;  // A node always lists itself.
+  const absl::Time until =
+      std::min(deadline - kMemberAnswerTime, parts_.clock.Now() + kHearingTime);
+  while ((std::ranges::count(parts_.room.nodes(), node) > 0) != listed &&
+         parts_.clock.Now() < until && !stopping_.load()) {
+    std::this_thread::sleep_for(kMemberPollInterval);
+  }
+}
+
 absl::Status ClusterVerbs::AwaitMembers(NodeId node, NodeId replaced, bool leaving,
                                         absl::Time deadline,
                                         admin::ClusterMembersResponse* response) const {
@@ -252,6 +264,7 @@ absl::Status ClusterVerbs::AwaitMembers(NodeId node, NodeId replaced, bool leavi
     const bool here =
         response->groups_voting() == response->groups() && response->groups_replaced_left() == 0;
     response->set_done(unknown == 0 && (leaving ? gone : here));
+    if (response->done()) AwaitListed(leaving ? node : replaced, /*listed=*/false, deadline);
     if (response->done() || parts_.clock.Now() >= deadline - kMemberAnswerTime ||
         stopping_.load()) {
       return absl::OkStatus();

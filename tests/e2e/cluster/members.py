@@ -20,6 +20,12 @@ def lose_nothing(world, loads, prefix):
     return world.settle(loads.acknowledged(), prefix)
 
 
+def expect_unlisted(world, by, number):
+    """Without waiting: a script's next command must see the change."""
+    listed = [int(node["node_id"]) for node in world.cluster.status(by)["nodes"]]
+    cases.expect(number not in listed, f"node {number} is among {listed}")
+
+
 def a_node_that_nobody_added_waits(world):
     """It says what to do, and changes nothing; then it is let in, and the mail that waits reaches it."""
     stranger = world.cluster.add(4)
@@ -73,6 +79,7 @@ def a_dead_node_is_replaced(world):
     loads = cluster_world.Loads("repl", [world.node(n) for n in (1, 3)])
     loads.wait_for(20)
     join(world, world.node(3), 6, "--replaces", "2")
+    expect_unlisted(world, world.node(3), 2)
     result = lose_nothing(world, loads, "repl")
     wait_votes(world, (1, 3, 4, 5, 6), world.node(1))
     world.node(2).spawn()
@@ -101,6 +108,7 @@ def a_living_node_leaves(world):
         out = world.node(1).cli("cluster", "remove", "--node", str(number), "--reason", "retired", "--timeout", "90",
                                 timeout=100)
         cases.expect(f"node {number} was removed from all groups" in out.stdout, out.stdout + out.stderr)
+        expect_unlisted(world, world.node(1), number)
         cases.expect_equal(world.node(number).terminate(), 0, f"exit code of node {number}")
     result = lose_nothing(world, loads, "leave")
     wait_votes(world, (1, 3, 6), world.node(1))

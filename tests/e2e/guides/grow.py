@@ -185,6 +185,7 @@ class Growth:
         self.restarted = (begin, time.monotonic())
         said = self.say("relay1", 2)
         expect("rm ./node2.bundle ./node3.bundle" in said, said)
+        expect_equal([int(node["node_id"]) for node in self.status()["nodes"]], [1, 2, 3], "the members, at once")
         self.say("relay1", 2)  # Whoever is not sure that it went well says it again.
         for number in (2, 3):
             bundle = relay1.folder / f"node{number}.bundle"
