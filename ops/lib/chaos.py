@@ -118,8 +118,7 @@ class Chaos:
 
     def run(self):
         rng = random.Random(self.options.seed)
-        only = self.options.only or (chaos_kinds.SHORT_KINDS if self.options.short_faults else ())
-        kinds, left_out = chaos_kinds.possible_kinds(self.cluster, only)
+        kinds, left_out = chaos_kinds.possible_kinds(self.cluster, selected_kinds(self.options))
         if left_out:
             self.timeline.say(f"left out, for this machine can't do it: {', '.join(left_out)}")
         self.timeline.say(f"{self.options.nodes} nodes are ready: {', '.join(self.targets())}")
@@ -303,6 +302,10 @@ class Chaos:
         return self.cluster.compare_replicas()
 
 
+def selected_kinds(options: argparse.Namespace) -> list[str]:
+    return list(options.only or (chaos_kinds.SHORT_KINDS if options.short_faults else chaos_kinds.KINDS))
+
+
 def play(options, directory):
     """The exit code."""
     with contextlib.ExitStack() as stack:
@@ -327,8 +330,9 @@ def play(options, directory):
         node_options = harness.NodeOptions(
             routes=routes, in_doubt_wait="2s", drain_deadline="20s", retry_waits=("1s", "2s", "4s"), expiry="1h",
             policy_extra=policy, node_extra=resolver, environment={"HOLDFAST_SUPERVISED": "1"})
-        # Tests turn this limit off, because a busy machine may exceed it.
-        if (options.each and options.statements) or "slow storage" in options.only:
+        # Tests turn this limit off, because a busy machine may exceed it. Without it, leader balancing continues on
+        # slow storage, where a transfer takes so long that mail is refused.
+        if (options.each and options.statements) or "slow storage" in selected_kinds(options):
             node_options.overload = node_options.overload.replace('sync_latency_max: "0s"', "")
         if features:
             node_options = features.configure(node_options)
