@@ -166,7 +166,7 @@ def an_upgrade():
         old.start()
         upgrades.wait_whole(world.cluster)
         wait_until(lambda: upgrades.hear_each_other(world.cluster, 2, harness.NEWEST_LEVEL), SECONDS, "the new build")
-        upgrades.raised_by(world.node)
+        upgrades.raised_by(world.node, "--unreleased")
         upgrades.wait_level(world.cluster, harness.NEWEST_LEVEL)
         expect_equal(mailing(world, "new@people.test", subject=blocks).status, 202, "Handlebars at level 4")
         expect(b"Subject: b\r\n" in world.wait_for("new@people.test")[0].content, "the subject")

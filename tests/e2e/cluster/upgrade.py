@@ -124,7 +124,7 @@ def the_level_is_raised_under_load(world):
     result = world.settle(loads.acknowledged(), "raise")
     cases.expect_equal(result.duplicates, 0, "duplicates")
     refuses(world.node(1), "the cluster is at feature level 2 already", "--to", "2")
-    refuses(world.node(1), "node 1 runs version", "--to", "6")
+    refuses(world.node(1), "node 1 runs version", "--to", "7")
     return f"{result.line()}; equal replicas: {cluster.compare_replicas()}"
 
 
@@ -208,7 +208,7 @@ def a_plain_raise_stops_at_the_oldest_build(world):
     return f"{result.line()}; equal replicas: {equal}"
 
 
-def the_newest_level_needs_no_flag(world):
+def only_the_unreleased_level_needs_a_flag(world):
     asked, node = world.node(1), world.node(3)
     node.program = LEVEL_3
     node.start()
@@ -220,6 +220,9 @@ def the_newest_level_needs_no_flag(world):
                      lambda: f"{world.cluster.status(asked)}")
     raised_by(asked)
     wait_level(world.cluster, 5)
+    refuses(asked, "feature level 6 is not released yet")
+    raised_by(asked, "--unreleased")
+    wait_level(world.cluster, 6)
     return f"equal replicas: {world.cluster.compare_replicas()}"
 
 
@@ -330,7 +333,7 @@ def main():
             counter.run("the new build comes back", the_new_build_comes_back, world)
             counter.run("the old build does not join", the_old_build_does_not_join, world)
             counter.run("a plain raise stops at the oldest build", a_plain_raise_stops_at_the_oldest_build, world)
-            counter.run("the newest level needs no flag", the_newest_level_needs_no_flag, world)
+            counter.run("only the unreleased level needs a flag", only_the_unreleased_level_needs_a_flag, world)
             if counter.failed:
                 cluster.print_logs()
         counter.run("who missed the raise gets nothing with the old build",
