@@ -205,9 +205,9 @@ class Chaos:
         """Who isn't harmed takes mail, long enough after the fault began."""
         harmed = set().union(*(fault.harmed() for fault in faults))
         others = [self.cluster.node(number) for number in self.cluster.numbers() if number not in harmed]
-        cases.wait_until(lambda: all(node.accepts() for node in others), FAIL_OVER_SECONDS,
-                         lambda: "nodes that nobody harms accept mail: " + ", ".join(
-                             f"{node.target} {node.http('/readyz')}" for node in others), poll=0.1)
+        cases.expect_within(lambda: all(node.accepts() for node in others), FAIL_OVER_SECONDS,
+                            lambda: "nodes that nobody harms accept mail: " + ", ".join(
+                                f"{node.target} {node.http('/readyz')}" for node in others), poll=0.1)
 
     def wait_well(self):
         def well():
@@ -329,7 +329,7 @@ def play(options, directory):
         routes["*"] = f"[{links.hub}]:{receiver_port}"
         node_options = harness.NodeOptions(
             routes=routes, in_doubt_wait="2s", drain_deadline="20s", retry_waits=("1s", "2s", "4s"), expiry="1h",
-            policy_extra=policy, node_extra=resolver, environment={"HOLDFAST_SUPERVISED": "1"})
+            policy_extra=policy, node_extra=resolver, environment={"HOLDFAST_SUPERVISED": "1"}, steady_leaders=False)
         # Tests turn this limit off, because a busy machine may exceed it. Without it, leader balancing continues on
         # slow storage, where a transfer takes so long that mail is refused.
         if (options.each and options.statements) or "slow storage" in selected_kinds(options):

@@ -136,7 +136,7 @@ class Features:
             events.extend(chaos_evidence.acknowledged_events(new))
             return not chaos_evidence.unreported(events, results)
         with contextlib.suppress(cases.CaseFailed):  # The findings say what is missing.
-            cases.wait_until(all_reported, seconds, "all events", poll=2.0)
+            cases.expect_within(all_reported, seconds, "all events", poll=2.0)
         _expect_none(chaos_evidence.signature_findings(posts, self._secret)
                      + chaos_evidence.event_findings(events, results))
         repeats = len(events) - len({event["id"] for event in events})
