@@ -4,6 +4,8 @@
 // wall clock in nanoseconds, and how long each sync of a file takes longer, in microseconds.
 // Two more are optional: an inode and an offset. A pread() that covers that byte fails with EIO.
 // A fifth is a SyncMode. Recorded syncs tell the test which bytes a power loss would discard.
+// Then follow a set of Operation bits, an errno and a path. Those operations fail with that error
+// on the path and on everything below it.
 //
 //   LD_PRELOAD=fault_shim.so HOLDFAST_FAULTS=/tmp/faults holdfastd ...
 //
@@ -14,12 +16,14 @@
 // Threads: any; the file is read with atomic loads.
 // Errors:  without the variable, or without the file, nothing is changed.
 #undef _FORTIFY_SOURCE  // It would define pread().
+#include <dirent.h>
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <linux/futex.h>
 #include <pthread.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <unistd.h>
@@ -31,6 +35,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <ctime>
 
 namespace {
@@ -41,8 +46,22 @@ constexpr int64_t kWallClockSeconds = 1'000'000'000;
 
 enum class SyncMode : int64_t {
   kNormal,
-  kRecorded,  // Appends the inode and the synced length, two uint64, to $HOLDFAST_FAULTS.syncs.
+  kRecorded,  // Appends the inode, its length and a SyncEvent to $HOLDFAST_FAULTS.syncs.
   kIgnored,
+};
+
+enum class SyncEvent : uint64_t { kSynced, kFailed, kTruncated };
+
+enum Operation : int64_t {
+  kOpen = 1,
+  kCreate = 2,
+  kRead = 4,
+  kWrite = 8,
+  kSync = 16,
+  kRename = 32,
+  kDelete = 64,
+  kStat = 128,
+  kList = 256,
 };
 
 struct Faults {
@@ -51,6 +70,9 @@ struct Faults {
   std::atomic<uint64_t> bad_inode;
   std::atomic<int64_t> bad_offset;
   std::atomic<SyncMode> sync_mode;
+  std::atomic<int64_t> failing_operations;
+  std::atomic<int64_t> error;
+  char failing_path[256];  // Changes only while no operation fails.
 };
 
 const Faults* faults = nullptr;
@@ -116,8 +138,36 @@ void DelaySync() {
   nanosleep(&delay, nullptr);
 }
 
-void RecordSync(const struct stat& facts) {
-  const uint64_t record[] = {facts.st_ino, static_cast<uint64_t>(facts.st_size)};
+bool MayFail(int64_t operations) {
+  return faults != nullptr && (faults->failing_operations & operations) != 0;
+}
+
+// Sets errno if so.
+bool Fails(int64_t operations, const char* path) {
+  if (!MayFail(operations)) return false;
+  const size_t length = strlen(faults->failing_path);
+  if (strncmp(path, faults->failing_path, length) != 0) return false;
+  if (path[length] != '\0' && path[length] != '/') return false;
+  errno = static_cast<int>(faults->error);
+  return true;
+}
+
+bool Fails(int64_t operations, int file) {
+  if (!MayFail(operations)) return false;
+  char link[32];
+  char path[sizeof(Faults::failing_path) + 1] = {};
+  snprintf(link, sizeof(link), "/proc/self/fd/%d", file);
+  return readlink(link, path, sizeof(path) - 1) > 0 && Fails(operations, path);
+}
+
+bool IsRecorded(int file, struct stat* facts) {
+  return faults != nullptr && faults->sync_mode == SyncMode::kRecorded && fstat(file, facts) == 0 &&
+         S_ISREG(facts->st_mode);
+}
+
+void RecordSync(const struct stat& facts, SyncEvent event) {
+  const uint64_t record[] = {facts.st_ino, static_cast<uint64_t>(facts.st_size),
+                             static_cast<uint64_t>(event)};
   const int file = open(syncs_path, O_WRONLY | O_APPEND | O_CLOEXEC);
   // Without its record, the test would discard synced data and blame the program.
   if (write(file, record, sizeof(record)) != sizeof(record)) abort();
@@ -129,11 +179,10 @@ int SyncWith(Sync sync, int file) {
   if (mode == SyncMode::kIgnored) return 0;
   // Measured first, because a sync need not cover what is written while it runs.
   struct stat facts = {};
-  const bool records =
-      mode == SyncMode::kRecorded && fstat(file, &facts) == 0 && S_ISREG(facts.st_mode);
+  const bool records = IsRecorded(file, &facts);
   DelaySync();
-  const int result = sync(file);
-  if (result == 0 && records) RecordSync(facts);
+  const int result = Fails(kSync, file) ? -1 : sync(file);
+  if (records) RecordSync(facts, result == 0 ? SyncEvent::kSynced : SyncEvent::kFailed);
   return result;
 }
 
@@ -197,7 +246,7 @@ ssize_t pread(int file, void* buffer, size_t bytes, off_t offset) {
     errno = EIO;
     return -1;
   }
-  return next_syscall(SYS_pread64, file, buffer, bytes, offset);
+  return Fails(kRead, file) ? -1 : next_syscall(SYS_pread64, file, buffer, bytes, offset);
 }
 
 int fsync(int file) {
@@ -209,5 +258,54 @@ int fdatasync(int file) {
   Find();
   return SyncWith(next_fdatasync, file);
 }
+
+int open(const char* path, int flags, ...) {
+  static const auto next = Next<int (*)(const char*, int, ...)>("open");
+  va_list list;
+  va_start(list, flags);
+  const mode_t mode = __OPEN_NEEDS_MODE(flags) ? va_arg(list, mode_t) : 0;
+  va_end(list);
+  if (Fails((flags & O_CREAT) != 0 ? kCreate : kOpen, path)) return -1;
+  const int file = next(path, flags, mode);
+  struct stat facts = {};
+  if (file >= 0 && (flags & O_TRUNC) != 0 && IsRecorded(file, &facts))
+    RecordSync(facts, SyncEvent::kTruncated);
+  return file;
+}
+
+int open64(const char* path, int flags, ...) __attribute__((alias("open")));
+
+// Defines the C library's function `name`, which returns `failure` if `fails`.
+#define FALLIBLE(name, parameters, arguments, fails, failure)              \
+  decltype(failure) name parameters {                                      \
+    static const auto next = Next<decltype(failure)(*) parameters>(#name); \
+    return (fails) ? (failure) : next arguments;                           \
+  }
+
+// clang-format off
+FALLIBLE(fopen64, (const char* path, const char* mode), (path, mode),
+         Fails(mode[0] == 'r' ? kOpen : kCreate, path), static_cast<FILE*>(nullptr))
+FALLIBLE(mkdir, (const char* path, mode_t mode) noexcept, (path, mode),
+         faccessat(AT_FDCWD, path, F_OK, 0) != 0 && Fails(kCreate, path), -1)
+FALLIBLE(read, (int file, void* to, size_t bytes), (file, to, bytes),
+         Fails(kRead, file), ssize_t{-1})
+// RocksDB reads logs and manifests with it, and takes a short count before the end for an error.
+#undef fread_unlocked
+FALLIBLE(fread_unlocked, (void* to, size_t size, size_t count, FILE* in), (to, size, count, in),
+         Fails(kRead, fileno(in)), size_t{0})
+FALLIBLE(write, (int file, const void* from, size_t bytes), (file, from, bytes),
+         Fails(kWrite, file), ssize_t{-1})
+FALLIBLE(pwrite, (int file, const void* from, size_t bytes, off_t at), (file, from, bytes, at),
+         Fails(kWrite, file), ssize_t{-1})
+FALLIBLE(rename, (const char* from, const char* to) noexcept, (from, to), Fails(kRename, from), -1)
+FALLIBLE(unlink, (const char* path) noexcept, (path), Fails(kDelete, path), -1)
+FALLIBLE(remove, (const char* path) noexcept, (path), Fails(kDelete, path), -1)
+FALLIBLE(access, (const char* path, int mode) noexcept, (path, mode), Fails(kStat, path), -1)
+FALLIBLE(stat, (const char* path, struct stat* to) noexcept, (path, to), Fails(kStat, path), -1)
+FALLIBLE(statvfs, (const char* path, struct statvfs* to) noexcept, (path, to),
+         Fails(kStat, path), -1)
+FALLIBLE(opendir, (const char* path), (path), Fails(kList, path), static_cast<DIR*>(nullptr))
+FALLIBLE(fdopendir, (int file), (file), Fails(kList, file), static_cast<DIR*>(nullptr))
+// clang-format on
 
 }  // extern "C"

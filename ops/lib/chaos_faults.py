@@ -11,7 +11,6 @@ import json
 import os
 import re
 import shlex
-import shutil
 import signal
 import subprocess
 import threading
@@ -379,20 +378,8 @@ class FullDisk(Fault):
     seconds_min, seconds_max = 2.0, 8.0
 
     def begin(self):
-        leave = 0 if self.draw.fraction < 0.5 else 8 << 20
-        facts = shutil.disk_usage(self.node.data)
         self.node.expected_end = True  # It may start itself anew, which keeps its process id; see end().
-        try:
-            with open(self.node.data / "filler", "wb") as filler:
-                chunk = bytes(1 << 20)
-                for _ in range(max(0, facts.free - leave) // len(chunk)):
-                    filler.write(chunk)
-                if leave == 0:
-                    while True:
-                        filler.write(bytes(4096))
-                        filler.flush()
-        except OSError:
-            pass  # Full.
+        chaos_disks.fill(self.node.data / "filler", 0 if self.draw.fraction < 0.5 else 8 << 20)
 
     def end(self):
         (self.node.data / "filler").unlink(missing_ok=True)

@@ -1,6 +1,6 @@
 """Faults of `ops/dev chaos` that nodes must overcome without an operator: lost stores and failing local resources.
 
-The only commands that change anything pause and resume a destination, to keep mail in the queue.
+The only commands that change anything pause and resume a destination, to keep mail in the queue, and delete old stores.
 """
 
 import dataclasses
@@ -119,7 +119,13 @@ class LostStore(LongFault):
         self.wait(is_rebuilt, f"node {self.draw.victim} is rebuilt", self.SECONDS_MAX)
         self.report(mail, f"rebuilt after {time.monotonic() - self.begun:.0f} s, exits: {self.node.starts - starts}")
         cases.expect(self.shown.keys() & {"store_unusable", "rebuilding"}, "overview did not name the cause")
-        self.wait(lambda: not any(self.node.data.glob("before-rebuild-*")), "the old store is deleted")
+        self.wait(lambda: not any(self.node.data.glob("before-rebuild-*")), "the old store is deleted or kept")
+        # Three would block the next rebuild. Nothing is imported, so the account shows that the peers had all mail.
+        for kept in self.node.data.glob("kept-before-rebuild-*"):
+            self.wait(lambda: "old_store" in self.problems(), "the kept store is reported")
+            mail.say(f"deleting {kept.name}")
+            self.must("node", "delete-store", kept.name, "--reason", "chaos")
+            self.wait(lambda: "old_store" not in self.problems(), "the report ends")
 
 
 class WipedDisk(LostStore):
@@ -152,14 +158,14 @@ class OldImage(LostStore):
     def spoil(self, mail: Mail) -> None:
         image = self.node.directory / "image"
         self.crash()
-        shutil.copytree(self.node.data, image, ignore=shutil.ignore_patterns("*.sock"))
+        chaos_disks.copy(self.node.data, image)
         self.node.start()
         self.wait(self.is_redundant, "the node has caught up")
         for _ in range(10):
             self.wait_accepted(mail, self.node)
         self.node.kill()
         chaos_disks.wipe(self.node.data)
-        shutil.copytree(image, self.node.data, dirs_exist_ok=True)
+        chaos_disks.copy(image, self.node.data)
         shutil.rmtree(image)
 
 

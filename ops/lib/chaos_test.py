@@ -1,6 +1,7 @@
 """Tests of what chaos draws, of how it sets stamps of a clock that jumped right, and of its check of a mailing."""
 
 import collections
+import errno
 import pathlib
 import random
 import subprocess
@@ -11,6 +12,7 @@ import cases
 import chaos_disks
 import chaos_kinds
 import chaos_mailing
+import chaos_pairs
 import chaos_world
 from cases import expect, expect_equal
 
@@ -99,11 +101,48 @@ def a_power_loss_keeps_only_synced_bytes():
             data.mkdir()
             (data / "old").write_text("a")
             cache = chaos_disks.WriteCache(data, faults, mode)
-            subprocess.run([sys.executable, "-c", WRITER], cwd=data, check=True,
-                           env={"LD_PRELOAD": chaos_world.find_shim(), "HOLDFAST_FAULTS": faults.path})
+            run_preloaded(WRITER, data, faults)
             cache.discard()
             expect_equal({path.name: path.read_text() for path in data.iterdir()},
                          {"old": "a" + kept, "renamed": kept, "unsynced": ""}, mode.name)
+
+
+def run_preloaded(script, data, faults):
+    return subprocess.check_output([sys.executable, "-I", "-c", script], cwd=data, text=True,
+                                   env={"LD_PRELOAD": chaos_world.find_shim(), "HOLDFAST_FAULTS": faults.path})
+
+
+APPENDER = """
+import contextlib, os
+for name, mode in (("appended", "ab"), ("rewritten", "wb")):
+    with open(name, mode, buffering=0) as file, contextlib.suppress(OSError):
+        file.write(b"x")
+        os.fsync(file.fileno())
+"""
+
+
+def a_later_sync_does_not_write_the_bytes_of_a_failed_one():
+    with tempfile.TemporaryDirectory() as directory:
+        faults, data = chaos_world.Faults(pathlib.Path(directory, "faults")), pathlib.Path(directory, "data").resolve()
+        data.mkdir()
+        cache = chaos_disks.WriteCache(data, faults, chaos_disks.SyncMode.RECORDED)
+        for path in (data, data / "append"):  # The second is only the beginning of a name.
+            faults.fail(chaos_disks.Operation.SYNC, errno.EIO, path)
+            run_preloaded(APPENDER, data, faults)
+        expect_equal((data / "appended").read_text(), "xx", "before the power loss")
+        cache.discard()
+        expect_equal({path.name: path.read_text() for path in data.iterdir()},
+                     {"appended": "\0x", "rewritten": "x"}, "after it")
+
+
+def pairs_put_each_fault_on_all_nodes_and_end_it():
+    plans = [chaos_pairs.draw(seed) for seed in range(4711, 4751)]
+    expect_equal(plans[0], chaos_pairs.draw(4711), "the same seed")
+    expect_equal({begin.kind for plan in plans for begin in plan.begins if begin.nodes == chaos_pairs.NODES},
+                 set(chaos_pairs.KINDS), "faults on all nodes")
+    for plan in plans:
+        expect_equal(sorted((end.kind, end.node) for end in plan.ends),
+                     sorted((begin.kind, node) for begin in plan.begins for node in begin.nodes), "ends")
 
 
 def a_wrong_mailing_is_reported():
@@ -127,6 +166,8 @@ def main():
     counter.run("what a machine can't do is left out", what_a_machine_cannot_do_is_left_out)
     counter.run("a jumped stamp is set right", a_jumped_stamp_is_set_right)
     counter.run("a power loss keeps only synced bytes", a_power_loss_keeps_only_synced_bytes)
+    for case in (a_later_sync_does_not_write_the_bytes_of_a_failed_one, pairs_put_each_fault_on_all_nodes_and_end_it):
+        counter.run(case.__name__.replace("_", " "), case)
     counter.run("a wrong mailing is reported", a_wrong_mailing_is_reported)
     return counter.finish()
 

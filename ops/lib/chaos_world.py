@@ -38,13 +38,13 @@ def find_shim():
 
 
 class Faults:
-    """The file that a preloaded fault_shim.so maps: a jump of the wall clock, slow or recorded syncs, a read error."""
+    """The file that a preloaded fault_shim.so maps: a jump of the wall clock, slow or recorded syncs, I/O errors."""
 
     def __init__(self, path):
         self.path = path
-        path.write_bytes(bytes(40))
+        path.write_bytes(bytes(312))
         with open(path, "r+b") as file:
-            self._map = mmap.mmap(file.fileno(), 40)
+            self._map = mmap.mmap(file.fileno(), 0)
         self.jumps = [(0.0, 0.0)]  # (since when by our clock, seconds).
 
     def jump(self, seconds):
@@ -61,6 +61,15 @@ class Faults:
     def set_sync_mode(self, mode: int) -> None:
         """A chaos_disks.SyncMode."""
         struct.pack_into("q", self._map, 32, mode)
+
+    def fail(self, operations: int, error: int, path: pathlib.Path) -> None:
+        """Makes each chaos_disks.Operation in `operations` fail with that errno, at `path` and below it."""
+        self.stop_failing()
+        struct.pack_into("q255s", self._map, 48, error, bytes(path))
+        struct.pack_into("q", self._map, 40, operations)
+
+    def stop_failing(self) -> None:
+        struct.pack_into("q", self._map, 40, 0)
 
     def true_time(self, seen):
         """Seconds since 1970 of what the node's wall clock called `seen`."""
@@ -133,7 +142,7 @@ class Cluster(cluster_module.Cluster):
         known = self.known_to_joiner() if join else tuple(self.ports)
         options = dataclasses.replace(self.options, address=host.address, enter=host.enter,
                                       node_extra=self.options.node_extra + self._lines(number, known, join))
-        return self._keep(number, Node(options, self.shim))
+        return self._keep(number, self.make_node(options))
 
     def known_to_joiner(self):
         """The members of the moment: after some faults none of the first nodes is left."""

@@ -78,6 +78,8 @@ def all_parts(minutes: int, rounds: int, labels: list[str]) -> list[Part]:
         dev("kill -9 under load", f"crash {rounds}"),
         dev("fail-over", f"soak failover --minutes {minutes}"),
         dev("chaos", f"chaos --minutes {minutes} --mailing"),
+        script("faults in pairs", f"cluster/fault_pairs.py --draws 40 --seed {fresh}"),
+        script("storage errors", "cluster/storage_errors.py --all"),
         *(dev(f"upgrade of {name}", f"soak roll --release {name}") for name in released.EARLIER),
         script("cluster upgrade", "remote/rolling.py --release 0.2.0"),
         script("distant sites", f"remote/sites.py --minutes {minutes}"),

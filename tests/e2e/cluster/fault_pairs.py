@@ -1,0 +1,238 @@
+"""Faults in pairs: two storage or machine faults, each on one, two or all of three nodes, which end in any order.
+
+After each draw:
+  - Every accepted message that the faults left readable on some disk is delivered, if necessary after a salvage.
+  - With a quorum of intact stores, mail flows without a command.
+  - Otherwise mail flows too, or `overview` or `status` names a runbook. The test follows it, and mail must flow then.
+
+  ops/dev run tests/e2e/cluster/fault_pairs.py --draws 40 --seed 1   # the fixed draws, and 40 consecutive seeds
+  ops/dev run tests/e2e/cluster/fault_pairs.py --draw 17             # one seed or fixed draw, with its steps
+"""
+
+import argparse
+import concurrent.futures
+import contextlib
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+import time
+
+import account
+import cases
+import chaos_disks
+import chaos_machines
+import chaos_pairs
+import chaos_world
+import harness
+import membership
+import netns
+import statements
+from cases import expect
+
+SELF_REPAIR_SECONDS = 60  # Before the test follows a runbook.
+
+
+def say(text):
+    print(f"{time.strftime('%H:%M:%S', time.gmtime())} {text}", flush=True)
+
+
+def salvage(site, nodes):
+    """Exports all stores on the nodes' disks, including replaced ones. Returns {identity: its envelope's file}."""
+    found = {}
+    for node in nodes:
+        folder = pathlib.Path(tempfile.mkdtemp(dir=site.directory))
+        node.copy_disk(folder / "disk")
+        for place, store in enumerate(folder.glob("disk/**/store")):
+            subprocess.run([harness.find_binary("node/holdfastd"), "salvage", "--data", store.parent, "--into",
+                            folder / f"export{place}"], capture_output=True, check=False)
+        for path in folder.glob("export*/messages/*.eml"):
+            found[account.find_id(path.read_bytes())] = path.with_suffix(".json")
+    return found
+
+
+def begin_together(site, faults):
+    """Returns the messages whose last readable copy this has destroyed."""
+    victims = [fault.node for fault in faults]
+    loses_data = isinstance(faults[0], chaos_pairs.LostData)
+    with contextlib.ExitStack() as stack:
+        if isinstance(faults[0], chaos_pairs.Outage):
+            for node in victims:
+                node.power_off()
+                stack.callback(node.power_on)
+        before = salvage(site, victims) if loses_data else {}
+        for fault in faults:
+            fault.begin()
+        return before.keys() - salvage(site, site.nodes).keys() if before else set()
+
+
+def apply(site, plan):
+    """Returns the messages that the faults have destroyed."""
+    site.enqueue(12)
+    if plan.has_tables:
+        site.write_tables()
+    faults = {begin.kind: begin.faults(site) for begin in plan.begins}
+    site.enqueue(12)  # Images lack these.
+    destroyed = set()
+    for begin in plan.begins:
+        say(f"begins on nodes {list(begin.nodes)}: {faults[begin.kind][begin.nodes[0]].text()}")
+        destroyed |= begin_together(site, list(faults[begin.kind].values()))
+        site.offer_for(begin.pause_seconds)
+    for end in plan.ends:
+        say(f"ends on node {end.node}: {end.kind}")
+        faults[end.kind][end.node].end()
+        site.offer_for(end.pause_seconds)
+    return destroyed
+
+
+def advice(nodes):
+    return " ".join(node.says(command) for node in nodes for command in ("overview", "status"))
+
+
+def start_new_cluster(site, nodes):
+    for node in nodes:
+        chaos_disks.wipe(node.data)
+    for node in site.nodes:  # Lost machines are replaced.
+        node.power_on()
+
+
+def recover_from_a_survivor(site, nodes):
+    """Without one, the runbook refers to salvage.md."""
+    ends = {}
+    for node in nodes:
+        if (look := membership.recover(node)).returncode == 0:
+            ends[node] = {group: (int(term), int(index))
+                          for group, term, index in re.findall(r" (\d+):(\d+)/(\d+)", look.stdout)}
+    if not ends:
+        return start_new_cluster(site, nodes)
+    survivor = max(ends, key=lambda node: sum(end > other.get(group, (0, 0))
+                                              for other in ends.values() for group, end in ends[node].items()))
+    done = membership.recover(survivor, "--accept-loss", typed=f"{chaos_world.CLUSTER_ID}\n")
+    expect(done.returncode == 0, f"`cluster recover` fails: {done.stderr}")
+    return survivor.power_on()
+
+
+# Those that need no quorum. Each begins with all nodes stopped and exported.
+RUNBOOKS = {"lost-majority.md": recover_from_a_survivor, "divergent-replicas.md": recover_from_a_survivor,
+            "salvage.md": start_new_cluster}
+
+
+def wait_for_mail_or_runbook(site, nodes):
+    """The runbook that the nodes name, or None if mail flows."""
+    for _ in range(chaos_machines.SECONDS // SELF_REPAIR_SECONDS):
+        if site.relays(nodes, SELF_REPAIR_SECONDS):
+            return None
+        text = advice(nodes)
+        if named := [name for name in RUNBOOKS if f"runbooks/{name}" in text]:
+            return named[0]
+    raise cases.CaseFailed(f"no mail flows, and no node names one of {list(RUNBOOKS)}\n{site.describe()}")
+
+
+def drain(site, wanted):
+    """Returns those of the wanted messages that the cluster does not deliver."""
+    def left():
+        for node in site.nodes:
+            if node.accepts():
+                node.cli("destination", "resume", chaos_machines.PAUSED_DOMAIN, check=False)
+        return len(wanted - site.delivered())
+    with contextlib.suppress(cases.CaseFailed):
+        cases.wait_for_end(left, "", poll=3)
+    return wanted - site.delivered()
+
+
+def expect_self_repair(site, plan, nodes):
+    expect(site.relays(nodes), f"a quorum of stores is intact, but no mail flows\n{site.describe()}")
+    # A second rebuild of a node on one day needs a command.
+    if len(nodes) == len(site.nodes) and len(plan.victims(chaos_pairs.LostData)) < 2:
+        site.wait_redundant()
+
+
+def import_missing(site, missing, exports):
+    lost = sorted(missing - exports.keys())
+    expect(not lost, f"{len(lost)} of {len(site.accepted)} accepted messages were erased: {' '.join(lost)}")
+    for export in {exports[identity].parent for identity in missing}:
+        files = [str(exports[identity]) for identity in missing if exports[identity].parent == export]
+        site.wait(lambda: any(node.cli("queue", "import", *files, "--reason", "test", check=False).returncode == 0
+                              for node in site.nodes if node.accepts()), "the import succeeds")
+    cases.expect_equal(sorted(drain(site, missing)), [], "imported mail that is not delivered")
+
+
+def follow_advice(site, nodes, missing):
+    """For mail that a working cluster lacks. Returns what has helped."""
+    remedies = [(node, one) for node in nodes if node.accepts() for one in statements.of_kind(node, "old_store")
+                if f"queue import {node.data}" in one["command"]]
+    for node, concern in remedies:
+        statements.paste(node, concern)
+        node.cli("queue", "release", "--all")
+    if remedies and not (missing := drain(site, missing)):
+        return "the remedy of old_store"
+    named = re.search(r"runbooks/((divergent-replicas|two-clusters|damaged-body|salvage)\.md)", advice(nodes))
+    import_missing(site, missing, salvage(site, nodes))
+    expect(named, f"no node said that these messages need a salvage: {' '.join(sorted(missing))}")
+    return named[1]
+
+
+def judge(site, plan, destroyed):
+    nodes = [site.node(number) for number in site.numbers() if number not in plan.victims(chaos_pairs.LostMachine)]
+    has_quorum = len(set(plan.victims(chaos_pairs.LostData))) <= 1
+    runbook, exports = None, {}
+    if has_quorum:
+        expect_self_repair(site, plan, nodes)
+    elif nodes and (runbook := wait_for_mail_or_runbook(site, nodes)):
+        say(f"follows {runbook}\n{site.describe()}")
+        for node in nodes:
+            node.power_off()
+        exports = salvage(site, nodes)
+        RUNBOOKS[runbook](site, nodes)
+        expect(site.relays(site.nodes), f"no mail flows after {runbook}\n{site.describe()}")
+    if missing := drain(site, site.accepted - destroyed):
+        if runbook:
+            import_missing(site, missing, exports)
+        else:
+            runbook = follow_advice(site, nodes, missing)
+    for node in site.nodes:
+        expect(all(code > 0 for code in node.exits), f"a process has crashed or stopped\n{site.describe()}")
+    return (f"{runbook or ('no command' if nodes else 'no machine is left')}; accepted {len(site.accepted)}, "
+            f"delivered {len(site.accepted & site.delivered())}, of these salvaged {len(missing)}, "
+            f"destroyed by the faults {len(site.accepted - site.delivered())}")
+
+
+def run_draw(plan):
+    with netns.Links() as links, chaos_machines.started(links) as site:
+        return judge(site, plan, apply(site, plan))
+
+
+def run_all(names, jobs):
+    """Each in a process with its own namespaces."""
+    counter = cases.Cases()
+    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+        runs = [pool.submit(subprocess.run, [sys.executable, __file__, "--draw", name], stdout=subprocess.PIPE,
+                            stderr=subprocess.STDOUT, text=True) for name in names]
+        for run in (one.result() for one in concurrent.futures.as_completed(runs)):
+            print(f"== --draw {run.args[-1]}\n" + re.sub(r"\d+ passed, \d+ failed\n", "", run.stdout), flush=True)
+            counter.passed += run.returncode == 0
+            counter.failed += run.returncode != 0
+    return counter.finish()
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--draw", help=f"only this seed, or one of: {', '.join(chaos_pairs.FIXED)}")
+    parser.add_argument("--draws", type=int, default=40, help="besides the fixed ones; default: %(default)s")
+    parser.add_argument("--seed", type=int, default=1, help="of the first draw; default: %(default)s")
+    parser.add_argument("--jobs", type=int, default=6, help="draws at a time; default: %(default)s")
+    options = parser.parse_args()
+    if options.draw is None:
+        return run_all([*chaos_pairs.FIXED, *map(str, range(options.seed, options.seed + options.draws))], options.jobs)
+    if options.draw not in chaos_pairs.FIXED and not options.draw.isdecimal():
+        parser.error(f"'{options.draw}' is neither a seed nor a fixed draw")
+    netns.require()
+    counter = cases.Cases()
+    plan = chaos_pairs.FIXED.get(options.draw) or chaos_pairs.draw(int(options.draw))
+    counter.run(f"draw {options.draw}", run_draw, plan)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
