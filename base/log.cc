@@ -19,6 +19,7 @@
 #include "base/gathered_log.h"
 #include "base/log_writer.h"
 #include "base/mutex.h"
+#include "base/redaction.h"
 #include "base/utf8.h"
 
 namespace holdfast {
@@ -195,7 +196,12 @@ std::string FormatLogLine(const LogOptions& options, std::string_view ts, LogLev
   AppendPair(out, options.format, "event", event, false);
   if (!options.node.empty()) AppendPair(out, options.format, "node", options.node, false);
   for (size_t i = 0; i < count; ++i) {
-    AppendPair(out, options.format, fields[i].key(), fields[i].text(), fields[i].is_number());
+    const LogField& field = fields[i];
+    if (NamesLoginUser(field.text())) {
+      AppendPair(out, options.format, field.key(), WithoutLoginUser(field.text()), false);
+    } else {
+      AppendPair(out, options.format, field.key(), field.text(), field.is_number());
+    }
   }
   if (options.format == LogFormat::kJson) out += '}';
   return out;

@@ -110,7 +110,16 @@ OAuthSettings ReadOAuth(const ConfigScope& scope, const PolicyReadOptions& optio
 void ReadLogin(const ConfigScope& route_scope, const PolicyReadOptions& options,
                RouteSettings* route) {
   const ConfigScope scope = route_scope.Nested("login");
-  LoginSettings login{scope.RequiredText("user"), ""};
+  LoginSettings login;
+  if (!scope.Has("user_secret")) {
+    login.user = scope.RequiredText("user");
+  } else if (scope.Has("user")) {
+    scope.Problem("user_secret", "`user` and `user_secret` cannot be combined; remove one");
+  } else if (scope.Has("oauth")) {
+    scope.Problem("user_secret", "`oauth` needs the mailbox's address in `user`; set that instead");
+  } else {
+    login.user_secret = RequiredSecret(scope, "user_secret", options);
+  }
   if (scope.Has("oauth")) {
     if (scope.Has("password_secret")) {
       scope.Problem("password_secret",

@@ -3,6 +3,7 @@
 #include <absl/time/time.h>
 #include <gtest/gtest.h>
 
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -94,6 +95,24 @@ TEST(TrustReaderTest, AnExceptionHasAnEndAndIsNoneAfterIt) {
   const std::string ended = "destination: 'a.test' until: '2026-12-22'";
   EXPECT_TRUE(read(ended, /*is_earlier=*/true).ok());
   EXPECT_TRUE(ReadPolicy("tls_exceptions { " + ended + " }", {.in_force = true}).ok());
+}
+
+TEST(TrustReaderTest, TheUserNameMayComeFromASecretFromLevel6On) {
+  const auto read = [](const std::string& login, uint32_t level = 6) {
+    return ReadPolicy("routes { destination: '*' next_hop: '[smtp.test]' login { " + login + " } }",
+                      {.feature_level = level, .secrets = std::set<std::string>{"t"}});
+  };
+  const std::string good = "user_secret: 't' password_secret: 't'";
+  ASSERT_TRUE(read(good).ok());
+  EXPECT_EQ(read(good).settings.routes.at("*").login->user_secret, "t");
+  EXPECT_FALSE(read(good, 5).ok());
+  for (const auto& [text, part] : std::vector<std::pair<std::string, std::string>>{
+           {good + " user: 'u'", "cannot be combined"},
+           {"password_secret: 't'", "user is required"},
+           {"user_secret: 'other' password_secret: 't'", "there is no secret `other`"},
+           {"user_secret: 't' oauth { provider: GOOGLE service_account: 't' }", "in `user`"}}) {
+    EXPECT_NE(read(text).ProblemText("p").find(part), std::string::npos) << text;
+  }
 }
 
 }  // namespace

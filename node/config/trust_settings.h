@@ -65,9 +65,20 @@ struct PageLoginSettings {
 };
 
 struct LoginSettings {
+  // May be an API token, so no text may contain it. Empty: with `user_secret`.
   std::string user;
   std::string password_secret;  // Empty: with `oauth`.
   std::optional<OAuthSettings> oauth = std::nullopt;
+  std::string user_secret = {};
+
+  // The name of its main secret, by which texts refer to this login.
+  const std::string& secret_name() const {
+    if (!oauth) return password_secret;
+    if (!oauth->service_account.empty()) return oauth->service_account;
+    return oauth->refresh_token.empty() ? oauth->client_secret : oauth->refresh_token;
+  }
+  // Distinguishes the accounts at one host. Only its checksum may be shown.
+  std::string account() const { return user_secret.empty() ? user : "secret " + user_secret; }
 
   bool operator==(const LoginSettings&) const = default;
 };

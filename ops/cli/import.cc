@@ -162,8 +162,9 @@ class ImportRun {
     std::vector<std::string> commands;
     for (const PostfixSecret& secret : result_.secrets) {
       const std::string place = PlaceOf(secret.from.file, secret.from.line);
-      const std::string what =
-          secret.is_zone ? "zone of the blocklist" : format("password of {}", secret.user);
+      const std::string what = secret.is_zone             ? "zone of the blocklist"
+                               : secret.has_secret_user() ? "user name and password"
+                                                          : format("password of {}", secret.user);
       commands.push_back(
           request_.secrets.empty()
               ? format("holdfast secret set {}  # {}, {}", secret.name, what, place)
@@ -267,7 +268,7 @@ class ImportRun {
       if (secret.is_zone) continue;
       admin::PostfixLogin& login = *report.add_logins();
       login.set_secret(secret.name);
-      login.set_user(secret.user);
+      if (!secret.has_secret_user()) login.set_user(secret.user);
       login.set_host(secret.host);
       login.set_file(secret.from.file);
       login.set_line(static_cast<uint32_t>(secret.from.line));

@@ -202,7 +202,7 @@ asio::awaitable<ClientStep> Connection::Impl::Converse(ClientStep step) {
       }
     }
     if (step.next == ClientStep::Next::kReply && HasReply()) {
-      step = OnReply(parser.Take());
+      step = OnReply(core.Redacted(parser.Take()));
     } else if (step.next == ClientStep::Next::kReply) {
       stream->ExpireAfter(ReplyTimeout());
       absl::StatusOr<ReceivedReply> reply = co_await ReadReply();
@@ -232,10 +232,10 @@ bool Connection::Impl::HasReply() {
 // The deadline covers the whole reply: a remote that drips one line a minute gains nothing.
 asio::awaitable<absl::StatusOr<ReceivedReply>> Connection::Impl::ReadReply() {
   while (true) {
-    if (HasReply()) co_return parser.Take();
+    if (HasReply()) co_return core.Redacted(parser.Take());
     if (parser.state() == ReplyParser::State::kGarbage) {
       co_return MakeStatus(absl::StatusCode::kInvalidArgument, "not a reply: {}: {}",
-                           parser.garbage_reason(), OnOneLine(unparsed));
+                           parser.garbage_reason(), OnOneLine(core.Redacted(unparsed)));
     }
     absl::Status filled = co_await stream->Fill();
     if (!filled.ok()) co_return filled;

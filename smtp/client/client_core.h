@@ -124,6 +124,11 @@ class ClientCore {
   bool may_quit() const { return listens_ && !in_transaction_; }
   ClientStep Quit();  // May be called if may_quit(). Replies after it do not matter.
 
+  // A server may quote our credentials, and its words reach senders and logs. The shell passes all
+  // that it receives through these before any other use.
+  std::string Redacted(std::string text) const;
+  ReceivedReply Redacted(ReceivedReply reply) const;
+
   const SessionFailure& failure() const { return failure_; }
   // What is awaited now; it says how long to wait.
   Phase phase() const;

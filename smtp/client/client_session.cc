@@ -7,6 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/check.h"
+#include "base/redaction.h"
 #include "base/text.h"
 #include "smtp/client/answer.h"
 #include "smtp/client/client_core.h"
@@ -173,6 +174,29 @@ ClientStep ClientCore::LogIn() {
       OwnAnswer(451, {4, 7, 4},
                 offered.empty() ? "the server does not offer SMTP AUTH"
                                 : format("the server does not offer SMTP AUTH with {}", names)));
+}
+
+std::string ClientCore::Redacted(std::string text) const {
+  if (!options_.credentials || phase() < Phase::kAuth) return text;
+  const ClientCredentials& mine = *options_.credentials;
+  text = WithoutCredential(WithoutCredential(text, mine.password), mine.token);
+  // The sender knows the envelope, and the address that a reply quotes shows whom it concerns.
+  const auto has_user = [&mine](const std::string& address) {
+    return address.find(mine.user) != std::string::npos;
+  };
+  std::string redacted = WithoutCredential(text, mine.user);
+  if (redacted != text &&
+      (has_user(transaction_.reverse_path) ||
+       std::ranges::any_of(transaction_.recipients, has_user, &TransactionRecipient::mailbox)))
+    return text;
+  return redacted;
+}
+
+ReceivedReply ClientCore::Redacted(ReceivedReply reply) const {
+  // A challenge is input for the mechanism, and is never shown.
+  if (!options_.credentials || (phase() == Phase::kAuth && reply.intermediate())) return reply;
+  for (std::string& line : reply.lines) line = Redacted(std::move(line));
+  return reply;
 }
 
 ClientStep ClientCore::OnChallenge(const ReceivedReply& reply) {

@@ -2,9 +2,11 @@
 
 #include <google/protobuf/descriptor.h>
 
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "base/redaction.h"
 #include "base/utf8.h"
 
 namespace holdfast::node {
@@ -13,17 +15,27 @@ namespace {
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Reflection;
 
+// nullopt: the text can stay.
+std::optional<std::string> Sanitized(const FieldDescriptor* field, const std::string& text) {
+  // A reason has one line. Files and a list's values are sent back, so they must not change.
+  if (NamesLoginUser(text) && text.find('\n') == std::string::npos &&
+      field->name() != "policy_text" && field->name() != "variables")
+    return MendUtf8(WithoutLoginUser(text));
+  return IsUtf8(text) ? std::nullopt : std::optional(MendUtf8(text));
+}
+
 void SanitizeField(const FieldDescriptor* field, google::protobuf::Message* message) {
   const Reflection* const reflection = message->GetReflection();
   std::string copy;
   if (!field->is_repeated()) {
     const std::string& text = reflection->GetStringReference(*message, field, &copy);
-    if (!IsUtf8(text)) reflection->SetString(message, field, MendUtf8(text));
+    if (const auto clean = Sanitized(field, text)) reflection->SetString(message, field, *clean);
     return;
   }
   for (int i = 0; i < reflection->FieldSize(*message, field); ++i) {
     const std::string& text = reflection->GetRepeatedStringReference(*message, field, i, &copy);
-    if (!IsUtf8(text)) reflection->SetRepeatedString(message, field, i, MendUtf8(text));
+    if (const auto clean = Sanitized(field, text))
+      reflection->SetRepeatedString(message, field, i, *clean);
   }
 }
 

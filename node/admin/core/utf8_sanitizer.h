@@ -8,7 +8,7 @@
 
 namespace holdfast::node {
 
-// Applies MendUtf8() to every string of the message and of its submessages.
+// Applies MendUtf8() and WithoutLoginUser() to every string of the message and of its submessages.
 void SanitizeStrings(google::protobuf::Message* message);
 
 }  // namespace holdfast::node

@@ -13,6 +13,7 @@
 #include "node/common/https_client.h"
 #include "node/outbound/suppression/token_keys.h"
 #include "node/replication/peers/member_ports.h"
+#include "node/replication/records/stored_secret.h"
 #include "node/security/domains/route_source.h"
 #include "proto/doctor.grpc.pb.h"
 
@@ -108,6 +109,27 @@ void Doctor::CheckSettings(Diagnosis* out) const {
   DiagnoseDifferences(Members(), out);
   const std::shared_ptr<const Streams> streams = parts_.policy.Current()->settings().streams;
   if (streams != nullptr && NoMemberHasApi()) DiagnoseDeadLinks(*streams, out);
+}
+
+void Doctor::CheckLogins(Diagnosis* out) const {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  for (const auto& [key, route] : policy->settings().routes) {
+    if (!route.login || route.login->oauth || route.login->user.empty()) continue;
+    const std::string& name = route.login->password_secret;
+    // A secret that cannot be read is reported as a problem of its own.
+    const absl::StatusOr<LoginSecret> password = StoredSecret(parts_.domains.records, name);
+    if (!password.ok() || password->value != route.login->user) continue;
+    out->Add(
+        "cluster",
+        {Verdict::kWarn,
+         "login",
+         format("the user name for {}:{} equals its password, and viewers can read the policy; "
+                "replace `user` with `user_secret: \"{}\"` (feature level 6), and then change "
+                "the token, because earlier policy versions keep it",
+                route.host, route.port, name),
+         {}},
+        "holdfast policy edit");
+  }
 }
 
 absl::Status Doctor::CheckState(Diagnosis* out) const {
@@ -289,6 +311,7 @@ absl::Status Doctor::Diagnose(const AdminCall& call, const admin::DiagnoseReques
   Diagnosis all;
   HOLDFAST_RETURN_IF_ERROR(CheckState(&all));
   CheckSettings(&all);
+  CheckLogins(&all);
   all.Add(checked.Response());
   if (stopping_) return absl::UnavailableError("the node is stopping");
   *response = all.Response();

@@ -65,6 +65,7 @@ class Doctor {
   }
   bool NoMemberHasApi() const;
   void CheckSettings(Diagnosis* out) const;
+  void CheckLogins(Diagnosis* out) const;
   absl::Status CheckState(Diagnosis* out) const;
   void CheckDomains(const AdminCall& call, Diagnosis* out) const;
   // Has all nodes inspected, checks names and links, and shares the problems with all nodes.

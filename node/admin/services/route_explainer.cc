@@ -284,8 +284,8 @@ absl::Status RouteExplainer::Explain(const ExplainQuestion& question, absl::Time
   AddLine("MTA-STS", report.their_policy, "", response);
   if (route.login) {
     AddLine("login",
-            format("as {}, with {}", route.login->user,
-                   route.login->oauth ? "a token" : "the secret " + route.login->password_secret),
+            format("with {}the secret {}", route.login->oauth ? "a token obtained with " : "",
+                   route.login->secret_name()),
             "", response);
   }
   AddLine("from", report.from, "", response);

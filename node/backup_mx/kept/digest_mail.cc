@@ -4,6 +4,7 @@
 #include <tuple>
 #include <vector>
 
+#include "base/redaction.h"
 #include "base/shell_word.h"
 #include "base/text.h"
 #include "node/backup_mx/outage/outage_notice.h"
@@ -18,7 +19,8 @@ constexpr size_t kDigestDomainsMax = 50;
 constexpr size_t kDigestListedMax = 100;
 
 std::string DigestValue(std::string_view text) {
-  return queue::CleanText(text.substr(0, queue::kLetterReasonBytesMax), /*utf8=*/false);
+  return queue::CleanText(WithoutLoginUser(text).substr(0, queue::kLetterReasonBytesMax),
+                          /*utf8=*/false);
 }
 
 class DigestText {

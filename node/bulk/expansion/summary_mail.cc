@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/redaction.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/outbound/bounce/own_mail.h"
@@ -14,7 +15,7 @@ constexpr int kSummaryReasonsMax = 10;
 
 // Names come from users and replies from remote servers.
 std::string SummaryValue(std::string_view text) {
-  return queue::CleanText(CutUtf8(text, 200), /*utf8=*/true);
+  return queue::CleanText(CutUtf8(WithoutLoginUser(text), 200), /*utf8=*/true);
 }
 
 std::string SummaryTime(absl::Time time) {

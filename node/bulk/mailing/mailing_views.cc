@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/ascii.h"
+#include "base/redaction.h"
 #include "base/text.h"
 #include "queue/dsn/explain.h"
 
@@ -47,7 +48,7 @@ void AddMailingReceivers(const queue::rows::MailingStatsRow& stats, admin::Maili
     one.set_failed(
         ShownCount(one.failed() + counts.accepted() - counts.waiting() - counts.delivered()));
     if (counts.waiting() > 0 && one.last_deferral().empty()) {
-      one.set_last_deferral(row.last_deferral());
+      one.set_last_deferral(WithoutLoginUser(row.last_deferral()));
     }
   }
   if (others.ByteSizeLong() > 0) *mailing->add_receivers() = others;
@@ -61,7 +62,7 @@ void AddMailingFailureReasons(const queue::rows::MailingStatsRow& stats, admin::
     if (one == nullptr) {
       one = mailing->add_failure_reasons();
       one->set_reason(row.reason());
-      one->set_example(queue::ReplyAsReceived(row.example()));
+      one->set_example(queue::ReplyAsReceived(WithoutLoginUser(row.example())));
     }
     one->set_recipients(ShownCount(one->recipients() + row.recipients()));
   }
@@ -182,7 +183,7 @@ admin::MailingFailure MailingFailureOf(const queue::rows::FailureRow& row) {
   failure.set_address(row.address());
   failure.set_outcome(absl::AsciiStrToLower(queue::rows::RecipientRow::End_Name(row.end())));
   failure.set_reason(row.reason());
-  std::string reply = row.text();
+  std::string reply = WithoutLoginUser(row.text());
   if (!reply.starts_with(row.enhanced()) && !queue::BeginsWithStatus(reply))
     reply = format("{} {}", row.enhanced(), reply);
   if (row.code() != 0) reply = format("{} {}", row.code(), reply);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/redaction.h"
 #include "node/outbound/bounce/backscatter.h"
 #include "node/outbound/bounce/own_mail.h"
 #include "node/outbound/bounce/reply_topic.h"
@@ -28,7 +29,7 @@ queue::ReportRecipient RecipientOf(const queue::MessageView& message, const Noti
   out.orcpt = recipient.orcpt();
   out.code = fact.code;
   out.enhanced = fact.enhanced;
-  out.text = fact.text;
+  out.text = WithoutLoginUser(fact.text);
   out.remote = fact.remote;
   out.last_attempt = fact.last_attempt;
   out.verdict = fact.verdict;

@@ -391,7 +391,7 @@ boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& h
     WaitForNextHop(pass.status);
     co_return false;
   }
-  if (route_.login) options->core.credentials = CredentialsOf(*route_.login, pass.secret.value);
+  if (route_.login) options->core.credentials = CredentialsOf(*route_.login, pass.secret);
   smtp::HandshakeFailures& troubles = runner_.troubles_;
   options->settle_for_less = troubles.IsLasting(hop.endpoint, runner_.clock_.Now());
   if (transcript_ != nullptr) {

@@ -178,7 +178,7 @@ void AttemptRunner::ProbeStage(const RouteSettings& route, const Source& source,
                     options = *std::move(made)](const LoginPass& pass) mutable {
     if (alive.expired()) return;
     if (!pass.status.ok()) return done(StageResult::kInconclusive);
-    options.core.credentials = CredentialsOf(login, pass.secret.value);
+    options.core.credentials = CredentialsOf(login, pass.secret);
     start(std::move(options));
   };
   // Enter() would wait for the stalled attempt, if that is the first with these credentials.

@@ -72,7 +72,7 @@ boost::asio::awaitable<smtp::Connection::Opened> OpenForProbe(const ProbeTarget&
       opened.failures.emplace_back().failure.phase = smtp::Phase::kAuth;
       co_return opened;
     }
-    options.core.credentials = CredentialsOf(*route->login, pass.secret.value);
+    options.core.credentials = CredentialsOf(*route->login, pass.secret);
   }
   std::vector<smtp::NextHop> hops(1, hop);
   opened = co_await smtp::Connection::Open(target.executor, std::move(hops), std::move(options));

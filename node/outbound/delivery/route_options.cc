@@ -72,11 +72,12 @@ std::string IdentityOf(const RouteSettings& route) {
   return identity;
 }
 
-smtp::ClientCredentials CredentialsOf(const LoginSettings& login, const std::string& secret) {
-  if (login.oauth) return {.user = login.user, .password = "", .token = secret};
-  smtp::ClientCredentials credentials{login.user, secret};
-  credentials.scram = [user = login.user, secret](std::string_view mechanism) {
-    return BeginScram(mechanism, user, secret);
+smtp::ClientCredentials CredentialsOf(const LoginSettings& login, const LoginSecret& secret) {
+  const std::string& user = login.user_secret.empty() ? login.user : secret.user;
+  if (login.oauth) return {.user = user, .password = "", .token = secret.value};
+  smtp::ClientCredentials credentials{user, secret.value};
+  credentials.scram = [user, password = secret.value](std::string_view mechanism) {
+    return BeginScram(mechanism, user, password);
   };
   return credentials;
 }

@@ -30,7 +30,7 @@ smtp::TlsPolicy TlsPolicyOf(TlsPolicy policy);
 // destination. For MTA-STS see sts_enforcement.h.
 bool DaneApplies(const RouteSettings& route);
 // `secret`: the password, or the token.
-smtp::ClientCredentials CredentialsOf(const LoginSettings& login, const std::string& secret);
+smtp::ClientCredentials CredentialsOf(const LoginSettings& login, const LoginSecret& secret);
 
 // The result of SMTP AUTH and the server's reply. `failure` is nullptr if a session was
 // established.

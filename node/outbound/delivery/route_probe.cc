@@ -102,7 +102,7 @@ void TellPassed(const smtp::RemoteFacts& remote, smtp::Phase until, const RouteS
     steps->push_back({true, "in clear text: no TLS"});
   }
   if (route.login && until > smtp::Phase::kAuth) {
-    steps->push_back({true, format("logged in as {}", route.login->user)});
+    steps->push_back({true, format("logged in with the secret {}", route.login->secret_name())});
   }
 }
 
@@ -151,7 +151,7 @@ std::string InWords(const RouteSettings& route) {
   }
   text += format(", port {}", route.port);
   if (route.lmtp) text += ", by LMTP";
-  if (route.login) text += format(", with the login {}", route.login->user);
+  if (route.login) text += format(", with the secret {}", route.login->secret_name());
   if (route.is_fallback) text += ", as the fallback";
   return text;
 }
@@ -210,7 +210,7 @@ boost::asio::awaitable<RouteProbeReport> RunProbe(ProbeTarget target, RouteProbe
     if (route.login->oauth) {
       report.steps.push_back({true, format("a token from {}", TokenServerOf(*route.login->oauth))});
     }
-    target.options.core.credentials = CredentialsOf(*route.login, pass.secret.value);
+    target.options.core.credentials = CredentialsOf(*route.login, pass.secret);
   }
   smtp::ClientTimeouts& timeouts = target.options.timeouts;
   for (absl::Duration* one :

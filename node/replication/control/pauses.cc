@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "base/redaction.h"
 #include "base/text.h"
 #include "node/config/settings.h"
 #include "node/replication/control/sender_forms.h"
@@ -67,7 +68,7 @@ PauseTest ReadPauseTest(const record::PauseTest& stored) {
   return {.cause = smtp::ParseReplyCause(stored.cause()).value_or(smtp::ReplyCause::kUnknown),
           .interval = absl::Microseconds(stored.interval_us()),
           .next_trial = absl::FromUnixMicros(stored.next_trial_us()),
-          .last_trial = stored.last_trial(),
+          .last_trial = WithoutLoginUser(stored.last_trial()),
           .credited_until = absl::FromUnixMicros(stored.credited_until_us()),
           .passed = stored.passed(),
           .passed_sender = stored.passed_sender(),
@@ -151,7 +152,7 @@ std::optional<Pause> Read(const RecordRow& row) {
   }
   pause.from = absl::FromUnixMicros(stored.from_us());
   pause.until = absl::FromUnixMicros(stored.until_us());
-  pause.reason = stored.reason();
+  pause.reason = WithoutLoginUser(stored.reason());
   pause.actor = row.actor;
   pause.version = row.version;
   if (stored.has_test()) pause.test = ReadPauseTest(stored.test());
@@ -169,7 +170,7 @@ PausedMail FallbackScope(const RouteSettings& route, std::string_view destinatio
   if (route.kind != NextHopKind::kMx)
     scope = {PausedKind::kNextHop, HostPortName(route.host, route.port)};
   // A user name may be an API key, and have any characters.
-  scope.diverted_for = route.login ? format("{:08x}", Crc32c(route.login->user)) : "-";
+  scope.diverted_for = route.login ? format("{:08x}", Crc32c(route.login->account())) : "-";
   return scope;
 }
 

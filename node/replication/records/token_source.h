@@ -14,7 +14,8 @@ namespace holdfast::node {
 
 struct LoginSecret {
   std::string value;
-  uint64_t version = 0;  // Changes with each new value; never 0.
+  uint64_t version = 0;   // Changes with each new value; never 0.
+  std::string user = {};  // With the password of a login that has a `user_secret`: its value.
 };
 
 // The value of a secret by its name. Errors say what to do.

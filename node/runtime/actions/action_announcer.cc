@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/redaction.h"
 #include "node/outbound/bounce/own_mail.h"
 #include "node/replication/control/features.h"
 #include "node/replication/groups/group_tables.h"
@@ -39,9 +40,9 @@ void LogAnnouncements(const record::Announcements& state) {
 }  // namespace
 
 ActionAnnouncer::ActionAnnouncer(const Parts& parts) : parts_(parts), actions_(parts) {
-  for (const char* kind :
-       {"destination_pause", "next_hop_pause", "sender_pause", "address_pause", "avoided_host",
-        "fallback", "route_fault", "outage", "mailing_pause", "user_suspension", "node_rebuild"}) {
+  for (const char* kind : {"destination_pause", "next_hop_pause", "sender_pause", "address_pause",
+                           "avoided_host", "fallback", "route_fault", "outage", "mailing_pause",
+                           "user_suspension", "node_rebuild", "old_store"}) {
     gauges_[kind] = &parts.registry.AddGauge(
         "holdfast_automatic_actions",
         "Automatic actions in force in the cluster, as in holdfast action list.", {{"kind", kind}});
@@ -73,6 +74,9 @@ void ActionAnnouncer::Announce(const DutyPass& pass) {
   const TableRow row = found->row.value_or(TableRow());
   record::Announcements state;
   if (!state.ParseFromString(row.value)) state.Clear();
+  for (auto* const pending : {state.mutable_unrecorded(), state.mutable_unmailed()}) {
+    for (AutomaticAction& one : *pending) one.set_evidence(WithoutLoginUser(one.evidence()));
+  }
   if (row.version != published_ && (state.mail_pending() || state.unrecorded_size() > 0)) {
     return Publish(pass, state, row.version);
   }

@@ -104,7 +104,7 @@ std::string OutboundMonitor::NextHopName(const AttemptTask& task) {
       task.policy->RouteFor(task.destination, task.transaction.reverse_path);
   return format("{}:{}{}", route.kind == NextHopKind::kMx ? task.destination : route.host,
                 route.port,
-                route.login ? format(" (login {:08x})", Crc32c(route.login->user)) : "");
+                route.login ? format(" (login {:08x})", Crc32c(route.login->account())) : "");
 }
 
 void OutboundMonitor::OnStall(const AttemptTask& task, std::string why) {

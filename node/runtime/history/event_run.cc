@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/redaction.h"
 #include "node/runtime/history/text_match.h"
 #include "proto/history_files.pb.h"
 
@@ -40,6 +41,11 @@ bool TakeEvent(std::string_view* run, std::string_view* event, uint64_t* index) 
 
 absl::Status Unreadable() { return absl::DataLossError("history: unreadable events"); }
 
+void MaskLoginUser(history::LoggedEvent* logged) {
+  const std::string& text = logged->event().text();
+  if (NamesLoginUser(text)) logged->mutable_event()->set_text(WithoutLoginUser(text));
+}
+
 }  // namespace
 
 void AppendEvent(const history::LoggedEvent& event, std::string* run) {
@@ -64,6 +70,7 @@ absl::Status VisitEvents(std::string_view run, uint64_t first, uint64_t last,
     if (index < first || bytes.find(needle) == std::string_view::npos) continue;
     history::LoggedEvent event;
     if (!event.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return Unreadable();
+    MaskLoginUser(&event);
     if (!visit(std::move(event))) break;
   }
   return absl::OkStatus();
@@ -89,6 +96,7 @@ absl::Status VisitEventsWith(std::string_view run, const std::vector<std::string
     logged.mutable_event()->Clear();
     CodedInputStream in = Reader(bytes);
     if (!logged.MergeFromCodedStream(&in)) return Unreadable();
+    MaskLoginUser(&logged);
     visit(logged.event());
   }
   return absl::OkStatus();

@@ -14,10 +14,11 @@
 namespace holdfast::node {
 
 // The route must have a login. Example: "apikey at smtp.example:587, secret sendgrid".
+// Nodes compare this key. It contains the user name, so it must never be shown.
 inline std::string LoginName(const RouteSettings& route) {
   HOLDFAST_CHECK(route.login.has_value());
   const LoginSettings& login = *route.login;
-  const std::string name = format("{} at {}:{}", login.user, route.host, route.port);
+  const std::string name = format("{} at {}:{}", login.account(), route.host, route.port);
   if (!login.oauth) return format("{}, secret {}", name, login.password_secret);
   const OAuthSettings& oauth = *login.oauth;
   return format("{}, token of {}{} by {}, secrets {} {}", name, oauth.client_id,
@@ -27,7 +28,8 @@ inline std::string LoginName(const RouteSettings& route) {
 // Names of the secrets that a route needs.
 inline std::vector<std::string> SecretsOf(const RouteSettings& route) {
   std::vector<std::string> names = {route.client_certificate};
-  if (route.login) names.push_back(route.login->password_secret);
+  if (route.login)
+    names.insert(names.end(), {route.login->password_secret, route.login->user_secret});
   if (route.login && route.login->oauth) {
     const OAuthSettings& oauth = *route.login->oauth;
     names.insert(names.end(), {oauth.client_secret, oauth.refresh_token, oauth.service_account});

@@ -13,29 +13,26 @@
 namespace holdfast::node {
 namespace {
 
+std::string RefusalAdvice(const LoginSettings& login, std::string_view answer) {
+  if (login.oauth) return "check that the application may send as the login's user";
+  const smtp::ReplyMeaning meaning = smtp::ClassifyReply(smtp::RecordedReply(answer));
+  if (meaning.cause == smtp::ReplyCause::kAccount && meaning.explanation != nullptr)
+    return std::string(meaning.explanation->advice);
+  if (meaning.cause == smtp::ReplyCause::kClientAddress)
+    return "allow this node's IP address there";
+  return format("update the password with `holdfast secret set {}`", login.password_secret);
+}
+
+// Senders read this text in DSNs and events.
 std::string InWords(const RouteSettings& route, LoginEnd end, std::string_view answer) {
-  if (end == LoginEnd::kRefused && route.login->oauth) {
-    return format(
-        "{}:{} rejected the OAuth token of {} ({}); check that the application may send "
-        "as that user",
-        route.host, route.port, route.login->user, answer);
+  const LoginSettings& login = *route.login;
+  if (end != LoginEnd::kRefused) {
+    return format("cannot authenticate at {}:{} with the secret {}: {}", route.host, route.port,
+                  login.secret_name(), answer);
   }
-  if (end == LoginEnd::kRefused) {
-    const smtp::ReplyMeaning meaning = smtp::ClassifyReply(smtp::RecordedReply(answer));
-    if (meaning.cause == smtp::ReplyCause::kAccount && meaning.explanation != nullptr) {
-      return format("{}:{} rejected SMTP AUTH for {} ({}); {}", route.host, route.port,
-                    route.login->user, answer, meaning.explanation->advice);
-    }
-    if (meaning.cause == smtp::ReplyCause::kClientAddress) {
-      return format("{}:{} rejected SMTP AUTH for {} ({}); allow this node's IP address there",
-                    route.host, route.port, route.login->user, answer);
-    }
-    return format(
-        "{}:{} rejected SMTP AUTH for {} ({}); update the password with `holdfast secret set {}`",
-        route.host, route.port, route.login->user, answer, route.login->password_secret);
-  }
-  return format("cannot authenticate at {}:{} as {}: {}", route.host, route.port, route.login->user,
-                answer);
+  return format("{}:{} rejected {} the secret {} ({}); {}", route.host, route.port,
+                login.oauth ? "the OAuth token obtained with" : "SMTP AUTH with",
+                login.secret_name(), answer, RefusalAdvice(login, answer));
 }
 
 }  // namespace
@@ -44,9 +41,14 @@ ProviderAuthGate::ProviderAuthGate(const Clock& clock, ReadSecret read,
                                    std::function<size_t()> nodes, TokenSource* tokens)
     : clock_(clock), read_(std::move(read)), nodes_(std::move(nodes)), tokens_(tokens) {}
 
-absl::StatusOr<LoginSecret> ProviderAuthGate::Read(const std::string& name) const {
+absl::StatusOr<LoginSecret> ProviderAuthGate::Read(const LoginSettings& login) const {
   if (!read_) return absl::UnavailableError("this node has no secrets");
-  return read_(name);
+  HOLDFAST_ASSIGN_OR_RETURN(LoginSecret secret, read_(login.password_secret));
+  if (login.user_secret.empty()) return secret;
+  HOLDFAST_ASSIGN_OR_RETURN(LoginSecret user, read_(login.user_secret));
+  secret.user = std::move(user.value);
+  secret.version += user.version;  // Versions only grow, so the sum changes with either value.
+  return secret;
 }
 
 void ProviderAuthGate::Refuse(const std::string& name, Login* login, std::string why) {
@@ -77,9 +79,7 @@ LoginPass ProviderAuthGate::MakePass(const RouteSettings& route, Login* login,
   const uint64_t version = secret.ok() ? secret->version : 0;
   if (std::exchange(login->version, version) != version) Open(name, login);
   if (!secret.ok()) {
-    Refuse(name, login,
-           format("cannot authenticate at {}:{} as {}: {}", route.host, route.port,
-                  route.login->user, Message(secret.status())));
+    Refuse(name, login, InWords(route, LoginEnd::kImpossible, Message(secret.status())));
     pass.status = absl::UnavailableError(ToAbsl(login->why));
     return pass;
   }
@@ -94,7 +94,7 @@ LoginPass ProviderAuthGate::MakePass(const RouteSettings& route, Login* login,
 
 void ProviderAuthGate::Enter(const RouteSettings& route, std::function<void(LoginPass)> done) {
   if (!route.login->oauth) {
-    return EnterWith(route, Read(route.login->password_secret), std::move(done));
+    return EnterWith(route, Read(*route.login), std::move(done));
   }
   HOLDFAST_CHECK(tokens_ != nullptr) << "an OAuth login requires a token source";
   LoginPass pass;
@@ -144,7 +144,7 @@ void ProviderAuthGate::PassOf(const RouteSettings& route, std::function<void(Log
     if (secret.ok()) pass.secret = *secret;
     done(std::move(pass));
   };
-  if (!route.login->oauth) return tell(Read(route.login->password_secret));
+  if (!route.login->oauth) return tell(Read(*route.login));
   HOLDFAST_CHECK(tokens_ != nullptr) << "an OAuth login requires a token source";
   tokens_->Ask(*route.login, {.refused = 0, .by_person = new_token}, tell);
 }
@@ -171,7 +171,8 @@ void ProviderAuthGate::Leave(const RouteSettings& route, const LoginPass& pass, 
       }
       if (end == LoginEnd::kAccepted && !std::exchange(login.why, "").empty()) {
         Log(LogLevel::kInfo, "login_accepted",
-            {{"user", route.login->user}, {"remote", format("{}:{}", route.host, route.port)}});
+            {{"user", route.login->secret_name()},
+             {"remote", format("{}:{}", route.host, route.port)}});
       }
     }
     if (pass.finds_out) {
@@ -194,7 +195,7 @@ void ProviderAuthGate::Reopen(const RouteSettings& route) {
 
 bool ProviderAuthGate::HasUpdates(const LoginSettings& settings, uint64_t version) const {
   if (settings.oauth) return tokens_->HasUpdates(settings, version);
-  const absl::StatusOr<LoginSecret> found = Read(settings.password_secret);
+  const absl::StatusOr<LoginSecret> found = Read(settings);
   return version != (found.ok() ? found->version : 0);
 }
 

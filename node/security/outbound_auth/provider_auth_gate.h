@@ -116,7 +116,8 @@ class ProviderAuthGate {
 
   // nullptr unless the login's last use was rejected.
   const Login* FindRefused(const RouteSettings& route) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  absl::StatusOr<LoginSecret> Read(const std::string& name) const;
+  // The password, and the user name if that is a secret too.
+  absl::StatusOr<LoginSecret> Read(const LoginSettings& login) const;
   void EnterWith(const RouteSettings& route, const absl::StatusOr<LoginSecret>& secret,
                  std::function<void(LoginPass)> done);
   bool HasUpdates(const LoginSettings& settings, uint64_t version) const;

@@ -62,7 +62,8 @@ routes {
 };
 
 constexpr char kRefused[] =
-    "smtp.test:587 rejected SMTP AUTH for us (535 no); update the password with `holdfast secret "
+    "smtp.test:587 rejected SMTP AUTH with the secret p (535 no); update the password with "
+    "`holdfast secret "
     "set p`";
 
 TEST_F(ProviderAuthGateTest, OneFindsOutAndTheOthersGoOnWithWhatItHeard) {
@@ -137,11 +138,27 @@ TEST_F(ProviderAuthGateTest, WhatTheOldPasswordCameToSaysNothingOfTheNew) {
 
 TEST_F(ProviderAuthGateTest, WithoutASecretNobodyTries) {
   secrets_.clear();
-  EXPECT_EQ(Enter().Text(), "cannot authenticate at smtp.test:587 as us: there is no such secret");
+  EXPECT_EQ(Enter().Text(),
+            "cannot authenticate at smtp.test:587 with the secret p: there is no such secret");
   secrets_["p"] = {"right", 7};
   clock_.Advance(absl::Seconds(1));
   watch_.Tick();
   EXPECT_EQ(Enter().Text(), "may");
+}
+
+TEST_F(ProviderAuthGateTest, ANewUserNameInItsSecretEndsThePause) {
+  RouteSettings route = route_;
+  route.login = {.user = "", .password_secret = "p", .user_secret = "name"};
+  LoginPass pass;
+  const auto enter = [&] { watch_.Enter(route, [&pass](const LoginPass& one) { pass = one; }); };
+  secrets_["name"] = {"mistyped", 2};
+  enter();
+  watch_.Leave(route, pass, LoginEnd::kRefused, "535 no");
+  enter();
+  EXPECT_EQ(Message(pass.status), kRefused);
+  secrets_["name"] = {"right", 3};
+  enter();
+  EXPECT_EQ(pass.secret.user, "right");
 }
 
 TEST_F(ProviderAuthGateTest, AHostThatIsAwayHoldsUpNobodyBecauseOfItsLogin) {
@@ -178,7 +195,7 @@ class PlayedTokens final : public TokenSource {
 
 class TokenLoginTest : public ProviderAuthGateTest {
  protected:
-  TokenLoginTest() { by_token_.login->oauth = OAuthSettings(); }
+  TokenLoginTest() { by_token_.login->oauth = OAuthSettings{.client_secret = "c"}; }
 
   std::string Enter() {
     pass_.reset();
@@ -206,14 +223,17 @@ TEST_F(TokenLoginTest, ARefusedTokenIsReplacedOnce) {
   EXPECT_EQ(watch_.TakeUpdates().size(), 1u);
   const size_t asked = tokens_.asked.size();
   EXPECT_EQ(Enter(),
-            "smtp.test:587 rejected the OAuth token of us (535 no); check that the application may "
-            "send as that user");
+            "smtp.test:587 rejected the OAuth token obtained with the secret c (535 no); check "
+            "that the application may "
+            "send as the login's user");
   EXPECT_EQ(tokens_.asked.size(), asked) << "a token that nobody would use";
 }
 
 TEST_F(TokenLoginTest, WithoutATokenMailWaitsForTheReasonOfItsServer) {
   tokens_.token = absl::UnavailableError("login.test gives no token: over");
-  EXPECT_EQ(Enter(), "cannot authenticate at smtp.test:587 as us: login.test gives no token: over");
+  EXPECT_EQ(
+      Enter(),
+      "cannot authenticate at smtp.test:587 with the secret c: login.test gives no token: over");
   EXPECT_EQ(watch_.TakeUpdates().size(), 1u);
   tokens_.token = LoginSecret{"one", 1};
   tokens_.updates = true;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/redaction.h"
 #include "base/text.h"
 #include "node/security/outbound_auth/basic_auth.h"
 
@@ -85,9 +86,13 @@ void Tokens::Fetch(const LoginSettings& login, const Secrets& secrets) {
       return OnAnswer(login, secrets, Annotate(answer.status(), "token request failed"));
     absl::StatusOr<TokenAnswer> token =
         ReadTokenAnswer(*login.oauth, secrets.values, answer->code, answer->body);
+    if (!token.ok()) {
+      const std::string why = WithoutCredential(Message(token.status()), login.user);
+      return OnAnswer(login, secrets, absl::Status(token.status().code(), why));
+    }
     // The lifetime may have begun with the request. Otherwise the rejection of an expired token
     // would look like that of a valid one, which pauses the login.
-    if (token.ok()) token->lifetime -= parts_.clock.SinceBoot() - asked;
+    token->lifetime -= parts_.clock.SinceBoot() - asked;
     OnAnswer(login, secrets, token);
   };
   const std::optional<HttpsRequest> basic = WithBasicAuth(request);
@@ -141,7 +146,7 @@ void Tokens::OnAnswer(const LoginSettings& login, const Secrets& secrets,
   // If a login was waiting, ProviderAuthGate logs the failure.
   if (!answer.ok() && waiting.empty() && !absl::IsCancelled(answer.status())) {
     Log(LogLevel::kWarn, "token_not_renewed",
-        {{"user", login.user}, {"reason", Message(answer.status())}});
+        {{"user", login.secret_name()}, {"reason", Message(answer.status())}});
   }
   for (Done& done : waiting) done(told);
 }

@@ -436,6 +436,14 @@ TEST(PostfixRoutesTest, ATransportHasItsOwnLoginAndTlsPolicies) {
   EXPECT_TRUE(Has(imported.policy(), "\"x.example\" next_hop: \"mx\" tls: TLS_ENCRYPT"));
 }
 
+TEST(PostfixRoutesTest, AUserNameThatIsThePasswordStaysOutOfThePolicy) {
+  const Imported imported(
+      "relayhost = [p.example]\nsmtp_sasl_auth_enable = yes\n"
+      "smtp_sasl_password_maps = static:TOKEN:TOKEN");
+  EXPECT_TRUE(Has(imported.policy(), R"(user_secret: "p.example" password_secret: "p.example")"));
+  EXPECT_FALSE(Has(imported.policy(), "TOKEN"));
+}
+
 TEST(PostfixRoutesTest, WhatALoginChangesIsReported) {
   const Imported imported(
       "relayhost = corp.example\nsmtp_tls_security_level = may\nsmtp_sasl_auth_enable = yes\n"

@@ -26,6 +26,9 @@ struct PostfixSecret {
   std::string password;
   PostfixEntry from;     // Without the password.
   bool is_zone = false;  // `password` is the zone of a DNS blocklist, and there is no user.
+
+  // One API token is both, so the user name must not be written anywhere.
+  bool has_secret_user() const { return !user.empty() && user == password; }
 };
 
 class PostfixLogins {

@@ -209,8 +209,11 @@ std::string PostfixRoutes::SmtpFields(const PostfixSettings& settings, const std
     fields += format(" ehlo_name: {}", PostfixQuoted(ehlo));
   }
   if (login == nullptr) return fields;
-  return format("{}\n  login {{ user: {} password_secret: {} }}", fields,
-                PostfixQuoted(login->user), PostfixQuoted(login->name));
+  const std::string secret = PostfixQuoted(login->name);
+  return format(
+      "{}\n  login {{ {} password_secret: {} }}", fields,
+      login->has_secret_user() ? "user_secret: " + secret : "user: " + PostfixQuoted(login->user),
+      secret);
 }
 
 void PostfixRoutes::Finish() {

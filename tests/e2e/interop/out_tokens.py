@@ -96,7 +96,7 @@ def by_tokens(directory: str, back: sink_module.Sink) -> str:
         expect("503 without a token" in listed, f"the list does not say what mail waits for: {listed}")
         tokens.set(away=False)
         said = node.cli("route", "test", "one.test").stdout
-        expect("a token from" in said and f"logged in as {USER}" in said, said)
+        expect("a token from" in said and "logged in with the secret m365" in said, said)
         cases.wait_until(all_there, emails.SECONDS, waiting)
 
         tokens.set(secret="another")

@@ -151,6 +151,15 @@ def changed_variables_take_effect(relay):
     relay.expect_refused("another container")
 
 
+def a_token_as_user_name_stays_out_of_the_policy(relay):
+    token = 'api-t*ken&"'
+    relay.accounts[token] = token
+    relay.start(TRUSTED_NETWORKS=NETWORK, **{**relay.provider, "RELAY_USER": token, "RELAY_PASSWORD": token})
+    relay.expect_delivery(NEIGHBOUR)
+    shown = relay.run("holdfast", "policy", "show").stdout + relay.log.read_text()
+    expect("api-t" not in shown, shown)
+
+
 def the_sender_is_rewritten_and_mail_is_redirected(relay):
     with scripted_smtp.Host(GATEWAY) as host:
         relay.start(TRUSTED_NETWORKS=NETWORK, RELAY_HOST=host.hop, REWRITE_SENDER="relay@example.com",
@@ -225,6 +234,7 @@ def main():
         relay = Relay(stack)
         for case in (wrong_variables_are_named_and_change_nothing, exactly_the_forwarding_addresses_are_removed,
                      a_network_is_trusted_without_its_gateway, the_sender_is_rewritten_and_mail_is_redirected,
+                     a_token_as_user_name_stays_out_of_the_policy,
                      changed_variables_take_effect, withdrawn_variables_leave_only_the_operators_lines,
                      an_imported_certificate_outranks_the_self_signed_one,
                      the_console_accepts_logins_through_a_published_port,

@@ -69,7 +69,14 @@ export const LAYOUTS: Record<string, Layout> = {
   Fallback: { groups: { "": ["next_hop", "tls", "login"] } },
   Login: {
     groups: { "": ["user", "password_secret"] },
-    fields: { password_secret: { control: "secret", hint: "Passwords are stored as secrets." } },
+    fields: {
+      password_secret: { control: "secret", hint: "Passwords are stored as secrets." },
+      user_secret: {
+        control: "secret",
+        label: "Secret user name",
+        hint: "Instead of User, if that is an API token.",
+      },
+    },
   },
   OAuth: {
     fields: {
