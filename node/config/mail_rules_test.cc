@@ -92,5 +92,16 @@ TEST(MailRulesTest, RulesAndTheNewRoutesNeedLevelFive) {
   }
 }
 
+TEST(MailRulesTest, RulesAreComparedWithEachOtherOnlyBeforeTheyAreInForce) {
+  const std::string text = R"(
+      rules { name: "a" recipients: "a@x.example" redirect_to: "b@x.example" }
+      rules { name: "loop" recipients: "b@x.example" redirect_to: "a@x.example" }
+      rules { name: "covered" recipients: "a@x.example" redirect_to: "c@x.example" })";
+  EXPECT_EQ(ReadPolicy(text).problems.size(), 2U);
+  const auto in_force = ReadPolicy(text, {.in_force = true});
+  ASSERT_TRUE(in_force.ok() && in_force.warnings.empty());
+  EXPECT_EQ(in_force.settings.rules->all.size(), 3U);
+}
+
 }  // namespace
 }  // namespace holdfast::node

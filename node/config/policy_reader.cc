@@ -69,7 +69,7 @@ class PolicyReader {
     settings_.pools = ReadPools(root_);
     settings_.inbound_checks = ReadAccessChecks(root_, AllTrusted());
     settings_.blocklists = ReadBlocklists(root_, options_);
-    settings_.rules = ReadMailRules(root_);
+    settings_.rules = ReadMailRules(root_, options_.in_force);
     return std::move(settings_);
   }
 

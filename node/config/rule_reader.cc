@@ -1,6 +1,7 @@
 #include "node/config/rule_reader.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <span>
 
@@ -222,25 +223,57 @@ void CheckRuleHasEffect(const ConfigScope& scope, const MailRule& rule,
   }
 }
 
+// The positions of the rules that redirect, by the recipients that they may match.
+struct RedirectIndex {
+  std::map<std::string_view, std::vector<size_t>> by_name;
+  std::vector<size_t> for_others;
+};
+
+RedirectIndex IndexRedirects(const std::vector<MailRule>& all) {
+  RedirectIndex index;
+  for (size_t i = 0; i < all.size(); ++i) {
+    if (all[i].redirects.empty()) continue;
+    if (all[i].recipients.matches_others) index.for_others.push_back(i);
+    for (const auto& [name, is_entry] : all[i].recipients.names) {
+      if (is_entry) index.by_name[name].push_back(i);
+    }
+  }
+  return index;
+}
+
 // The rules that would redirect the targets of `rule` again, if rules applied repeatedly. A rule
 // that only leads to itself is harmless, unless it has no other effect.
-std::set<size_t> FollowingRedirects(const MailRule& rule, const std::vector<MailRule>& all) {
+std::set<size_t> FollowingRedirects(const MailRule& rule, const std::vector<MailRule>& all,
+                                    const RedirectIndex& index) {
   std::set<size_t> following;
+  if (rule.redirects.empty()) return following;
+  std::vector<size_t> for_others = index.for_others;
+  std::erase_if(for_others, [&](size_t one) { return !CoversOrigin(all[one], rule); });
   for (const smtp::Path& target : rule.redirects) {
     smtp::Path sample = target;
     if (sample.local_part.empty()) sample.local_part = "any";
     const std::vector<std::string> keys = AccessKeysOf(sample, "");
-    const auto matches = [&](const MailRule& one) {
-      return !one.redirects.empty() && one.recipients.Matches(keys) && CoversOrigin(one, rule);
+    std::set<size_t> matching;
+    // Only the first match matters, and whether there is a second.
+    const auto add_two_of = [&](const std::vector<size_t>& candidates) {
+      int added = 0;
+      for (const size_t one : candidates) {
+        if (!all[one].recipients.Matches(keys) || !CoversOrigin(all[one], rule)) continue;
+        matching.insert(one);
+        if (++added == 2) return;
+      }
     };
-    const auto next = std::ranges::find_if(all, matches);
-    if (next == all.end()) continue;
+    add_two_of(for_others);
+    for (const std::string& key : keys) {
+      const auto found = index.by_name.find(key);
+      if (found != index.by_name.end()) add_two_of(found->second);
+    }
+    if (matching.empty()) continue;
+    const size_t next = *matching.begin();
     const bool is_identity = !rule.recipients.matches_others && rule.redirects.size() == 1 &&
                              rule.recipients.names.size() == 1 &&
-                             rule.recipients.names.contains(keys.front()) &&
-                             std::ranges::count_if(all, matches) == 1;
-    if (is_identity || std::ranges::count(next->redirects, target) == 0)
-      following.insert(static_cast<size_t>(next - all.begin()));
+                             rule.recipients.names.contains(keys.front()) && matching.size() == 1;
+    if (is_identity || std::ranges::count(all[next].redirects, target) == 0) following.insert(next);
   }
   return following;
 }
@@ -248,7 +281,8 @@ std::set<size_t> FollowingRedirects(const MailRule& rule, const std::vector<Mail
 void CheckRedirectLoops(const ConfigScope& root, const std::vector<MailRule>& all) {
   std::vector<std::set<size_t>> next;
   next.reserve(all.size());
-  for (const MailRule& rule : all) next.push_back(FollowingRedirects(rule, all));
+  const RedirectIndex index = IndexRedirects(all);
+  for (const MailRule& rule : all) next.push_back(FollowingRedirects(rule, all, index));
   // Rules that lead to no loop lose their successors, from the end of each chain.
   for (size_t erased = 1; std::exchange(erased, 0) > 0;) {
     for (std::set<size_t>& one : next)
@@ -267,7 +301,7 @@ void CheckRedirectLoops(const ConfigScope& root, const std::vector<MailRule>& al
 
 }  // namespace
 
-std::shared_ptr<const MailRules> ReadMailRules(const ConfigScope& root) {
+std::shared_ptr<const MailRules> ReadMailRules(const ConfigScope& root, bool in_force) {
   auto rules = std::make_shared<MailRules>();
   std::set<std::string> names;
   for (int i = 0, count = CountAtMost(root, "rules", kMailRulesMax); i < count; ++i) {
@@ -276,10 +310,10 @@ std::shared_ptr<const MailRules> ReadMailRules(const ConfigScope& root) {
     rule.line = root.LineOf("rules", i);
     if (!rule.name.empty() && !names.insert(rule.name).second)
       scope.Problem("name", format("two rules are called `{}`; rename one", rule.name));
-    CheckRuleHasEffect(scope, rule, rules->all);
+    if (!in_force) CheckRuleHasEffect(scope, rule, rules->all);
     rules->all.push_back(std::move(rule));
   }
-  CheckRedirectLoops(root, rules->all);
+  if (!in_force) CheckRedirectLoops(root, rules->all);
   return rules->all.empty() ? nullptr : rules;
 }
 

@@ -297,10 +297,11 @@ bool Session::Accept(const grpc::Status& status) {
   if (status.ok()) return true;
   switch (status.error_code()) {
     case grpc::StatusCode::DEADLINE_EXCEEDED:
-      Fail(
-          format("no answer within {:g} s, so the outcome is unknown; check the state before you "
-                 "try again",
-                 options_.timeout_seconds));
+      // The node has time limits of its own, which may be shorter than ours.
+      Fail(format("{}, so the outcome is unknown; check the state before you try again",
+                  status.error_message().empty() || SecondsFromNow(1) >= deadline_
+                      ? format("no answer within {:g} s", options_.timeout_seconds)
+                      : format("the node stopped waiting ({})", status.error_message())));
       break;
     case grpc::StatusCode::UNIMPLEMENTED:
       // Without words it comes from gRPC at the node, and with these from gRPC here.

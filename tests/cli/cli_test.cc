@@ -434,6 +434,10 @@ TEST_F(CliTest, FailuresSayWhatIsKnown) {
             "try again\n");
   // gRPC rounds the time left up on the wire, by hundredths of it; the default would be 30 s.
   EXPECT_LT(backend_.calls().back().time_left, absl::Seconds(8));
+  backend_.FailWith(absl::DeadlineExceededError("not committed in time"));
+  EXPECT_TRUE(
+      Run({"queue", "retry", "--all"})
+          .err.starts_with("holdfast: the node stopped waiting (not committed in time), so"));
 }
 
 TEST_F(CliTest, PolicyMistakesAreShownWithTheirPlaces) {
