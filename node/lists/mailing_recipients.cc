@@ -31,9 +31,10 @@ std::string MailingVariableName(std::string_view column) {
   return name;
 }
 
-// The names in the tags of a template: "a" and "b" of "{{a}} {{#if b}}".
-std::unordered_set<std::string_view> NamesInTags(std::string_view text) {
-  std::unordered_set<std::string_view> names;
+// The names in the tags of a template: "a" and "b" of "{{a}} {{#if b}}", and how often each occurs.
+using TagCounts = std::unordered_map<std::string_view, size_t>;
+TagCounts NamesInTags(std::string_view text) {
+  TagCounts names;
   for (size_t open = 0; (open = text.find("{{")) != std::string_view::npos;) {
     text.remove_prefix(std::min(text.size(), text.find_first_not_of("{~#^& ", open)));
     std::string_view tag = text.substr(0, text.find("}}"));
@@ -44,10 +45,68 @@ std::unordered_set<std::string_view> NamesInTags(std::string_view text) {
     }
     while (tag.starts_with("../")) tag.remove_prefix(3);
     tag = tag.substr(0, tag.find_last_not_of("~ \t\r\n") + 1);
-    names.insert(tag.starts_with('[') && tag.ends_with(']') ? tag.substr(1, tag.size() - 2) : tag);
+    ++names[tag.starts_with('[') && tag.ends_with(']') ? tag.substr(1, tag.size() - 2) : tag];
   }
   return names;
 }
+
+// Each variable's name and column, in the order in which the renderer compares the names.
+using ColumnVariables = std::vector<std::pair<std::string, size_t>>;
+
+struct RowCost {
+  size_t steps = 0;
+  size_t value_bytes = 0;
+};
+
+// An upper estimate of smtp::RenderCost. Cells are never lists, so the tags suffice for it.
+class RowCostEstimate {
+ public:
+  RowCostEstimate(TagCounts tags, const ColumnVariables& variables, bool has_loop) {
+    constexpr size_t kTagSteps = 2;  // The tag, and the text before it.
+    constexpr size_t kBuiltInNames = 3;
+    constexpr size_t kUnsubscribeUrlBytes = 1024;
+    // Only the row itself can be iterated: {{#each this}}.
+    if (has_loop && (tags.contains("this") || tags.contains("."))) repeats_ += variables.size();
+    for (size_t i = 0; i < variables.size(); ++i) {
+      const auto found = tags.extract(variables[i].first);
+      if (found.empty()) continue;
+      fixed_.steps += found.mapped() * (kTagSteps + i + 1);
+      column_tags_.emplace_back(variables[i].second, found.mapped());
+    }
+    for (const auto& [name, count] : tags) {
+      fixed_.steps += count * kTagSteps;
+      if (name.starts_with('/') || name.starts_with('!')) continue;
+      fixed_.steps += count * (variables.size() + kBuiltInNames);
+      if (name == "unsubscribe_url") {
+        fixed_.value_bytes += count * kUnsubscribeUrlBytes;
+      } else if (name == "email") {
+        address_tags_ = count;
+      } else {
+        (name.ends_with("length") ? length_tags_ : other_tags_) += count;
+      }
+    }
+  }
+
+  RowCost Of(std::string_view address, const MailingRow& row) const {
+    constexpr size_t kEscapeBytesMax = 6;  // "&quot;"
+    size_t longest = 0;
+    for (const auto& cell : row.cells) longest = std::max(longest, cell.size());
+    size_t bytes = address_tags_ * address.size() + (other_tags_ + length_tags_) * longest;
+    for (const auto& [column, count] : column_tags_) {
+      if (column < row.cells.size()) bytes += count * row.cells[column].size();
+    }
+    return {repeats_ * (fixed_.steps + length_tags_ * longest),
+            repeats_ * (fixed_.value_bytes + kEscapeBytesMax * bytes)};
+  }
+
+ private:
+  RowCost fixed_;
+  std::vector<std::pair<size_t, size_t>> column_tags_;  // A column, and the number of its tags.
+  size_t address_tags_ = 0;
+  size_t length_tags_ = 0;  // {{a.length}} takes a step for each byte.
+  size_t other_tags_ = 0;   // Such as {{.}}, which may show any cell.
+  size_t repeats_ = 1;
+};
 
 class MailingColumns {
  public:
@@ -56,7 +115,7 @@ class MailingColumns {
     std::string texts = format("{}\n{}\n{}\n{}\n{}", content.from(), content.reply_to(),
                                content.subject(), content.text(), content.html());
     for (const admin::MailingHeader& header : content.headers()) texts += header.value();
-    const std::unordered_set<std::string_view> tagged = NamesInTags(texts);
+    TagCounts tagged = NamesInTags(texts);
     std::unordered_set<std::string> taken = {""};
     for (const bool exact : {true, false}) {
       for (size_t i = 0; i < list.columns.size(); ++i) {
@@ -78,7 +137,13 @@ class MailingColumns {
     }
     // The order of the columns must not make it another mailing.
     std::sort(variables_.begin(), variables_.end());
+    // Each part and header field may end with a text that precedes no tag.
+    constexpr size_t kStandardPartsMax = 16;
+    tagged["/"] += kStandardPartsMax + static_cast<size_t>(content.headers_size());
+    cost_.emplace(std::move(tagged), variables_, texts.find("each ") != std::string::npos);
   }
+
+  const RowCostEstimate& cost() const { return *cost_; }
 
   // A shorter row lacks a value that the template uses.
   size_t cells_min() const { return cells_min_; }
@@ -101,7 +166,8 @@ class MailingColumns {
   }
 
  private:
-  std::vector<std::pair<std::string, size_t>> variables_;
+  ColumnVariables variables_;
+  std::optional<RowCostEstimate> cost_;
   std::optional<size_t> name_column_;
   size_t cells_min_ = 0;
 };
@@ -148,6 +214,7 @@ class MailingRecipientsReader {
     admin::MailingRecipient recipient;
     size_t line = 0;
     const Seen::value_type* seen = nullptr;
+    RowCost cost;
   };
 
   void Take(const MailingRow& row) {
@@ -168,8 +235,9 @@ class MailingRecipientsReader {
     const auto [seen, is_new] = seen_.emplace(row.address->Key(), false);
     if (!is_new) return result_.set_duplicates(result_.duplicates() + 1);
     if (row.cells.size() < list_.columns.size()) short_rows_.Add(row.line);
+    const std::string address(row.address->path.mailbox());
     entries_.push_back(
-        {columns_->Recipient(std::string(row.address->path.mailbox()), row), row.line, &*seen});
+        {columns_->Recipient(address, row), row.line, &*seen, columns_->cost().Of(address, row)});
     bytes_ += entries_.back().recipient.ByteSizeLong() + kFramingBytes;
     if (bytes_ <= bytes_max_) return;
     refusals_.Add(row.line, format("the recipients and their values exceed {} MiB; split the list, "
@@ -187,13 +255,17 @@ class MailingRecipientsReader {
     const size_t rows_max = std::clamp<size_t>((entries_.size() + 47) / 48, 250, 10'000);
     std::unordered_map<std::string_view, uint32_t> by_domain;
     admin::ParseListResponse::Batch* batch = nullptr;
+    RowCost cost;
     for (size_t bytes = 0; !entries_.empty(); entries_.pop_front()) {
       Entry& entry = entries_.front();
       const size_t row_bytes = entry.recipient.ByteSizeLong();
+      cost = {cost.steps + entry.cost.steps, cost.value_bytes + entry.cost.value_bytes};
       if (batch == nullptr || std::cmp_equal(batch->lines_size(), rows_max) ||
-          bytes + row_bytes > kBatchBytesMax) {
+          bytes + row_bytes > kBatchBytesMax || cost.steps > kRequestStepsMax ||
+          cost.value_bytes > kRequestValueBytesMax) {
         batch = result_.add_batches();
         bytes = 0;
+        cost = entry.cost;
       }
       bytes += row_bytes;
       *batch->add_recipients() = std::move(entry.recipient);

@@ -16,6 +16,11 @@
 
 namespace holdfast::lists {
 
+// What rendering may cost for all recipients of one request (smtp::RenderCost). Batches are sized
+// to stay within both limits.
+inline constexpr size_t kRequestStepsMax = 20'000'000;
+inline constexpr size_t kRequestValueBytesMax = size_t{1} << 30;
+
 // The list is refused if its recipients take more than `bytes_max`.
 admin::ParseListResponse ReadMailingRecipients(const admin::ParseListRequest& request,
                                                size_t bytes_max = SIZE_MAX,

@@ -16,6 +16,7 @@
 #include "base/utf8.h"
 #include "node/lists/list_text.h"
 #include "node/lists/mailing_recipients.h"
+#include "ops/cli/confirmation.h"
 #include "ops/cli/list_input.h"
 #include "ops/cli/mailing.h"
 #include "ops/cli/output/mailing_print.h"
@@ -45,6 +46,7 @@ struct MailingSendArguments {
   bool dry_run = false;
   bool again = false;
   bool no_wait = false;
+  bool may_ask = false;
 };
 
 // FNV-1a with 128 bits. It only has to tell one operator's inputs apart.
@@ -225,10 +227,10 @@ class MailingSender {
     if (!bytes) return false;
     for (const auto& [path, content] : content_files_) {
       if (content.empty() || content != *bytes) continue;
-      session_.Fail(
-          format("{} is the recipient list, which every recipient would get; nothing was sent",
-                 ListLocation(path, 0)));
-      return false;
+      Warn(format("{} is the recipient list, which every recipient gets", ListLocation(path, 0)));
+      const bool asks = arguments_.may_ask && !arguments_.dry_run && arguments_.test_to.empty();
+      if (asks && !Confirm(session_, "Send the list to all its recipients")) return false;
+      break;
     }
     admin::ParseListRequest request;
     request.set_list(*std::move(bytes));
@@ -533,6 +535,7 @@ void AddMailingSend(CLI::App& mailing, Session& session) {
       ->excludes(dry_run);
   verb->add_flag("--again", arguments->again, "send the same list and content once more");
   verb->add_flag("--no-wait", arguments->no_wait, "return when the mailing has started");
+  AddYesFlag(verb);
   verb->footer(
       "A template inserts a column as {{First Name}} or {{first_name}}.\n"
       "Repeating the command continues an interrupted upload, and sends nothing twice.\n"
@@ -542,7 +545,10 @@ void AddMailingSend(CLI::App& mailing, Session& session) {
       "--subject \"Hello {{name}}\" --html news.html\n"
       "  holdfast mailing send --list people.csv --from news@shop.example --subject News "
       "--text news.txt --dry-run");
-  session.OnRun(verb, [&session, arguments] { MailingSender(session, *arguments).Run(); });
+  session.OnRun(verb, [&session, verb, arguments] {
+    arguments->may_ask = ShouldAsk(session, *verb);
+    MailingSender(session, *arguments).Run();
+  });
 }
 
 }  // namespace holdfast::cli

@@ -174,15 +174,9 @@ class RecipientsLoad {
            (!options_.skip_unhosted || hosted_.contains(domain));
   }
 
-  bool IsPrefixOfHosted(const std::string& domain) const {
-    const auto next = hosted_.lower_bound(domain);
-    return next != hosted_.end() && next->first != domain && next->first.starts_with(domain);
-  }
-
   void SelectDomains(lists::ListProblems* problems) {
     std::vector<std::string> unwanted;
     const auto select = [&](const std::string& domain, size_t line) {
-      if (IsPrefixOfHosted(domain)) skipped_.SuspectTruncation(line);
       if (!IsWanted(domain)) return unwanted.push_back(domain);
       loaded_.insert(domain);
       if (!options_.complete || hosted_.contains(domain)) return;

@@ -280,7 +280,7 @@ class MessageRenderer {
            compiled_.attachment_bytes;
   }
 
-  size_t cost() const { return evaluator_.cost(); }
+  const Evaluator& evaluator() const { return evaluator_; }
 
   absl::StatusOr<RenderedMessage> Render(const MessageStamp& stamp, size_t text_bytes_max) {
     // Check() may have seen a shorter unsubscribe URL.
@@ -538,10 +538,13 @@ absl::StatusOr<MessageTemplate> MessageTemplate::Parse(std::string_view serializ
 }
 
 absl::StatusOr<uint64_t> MessageTemplate::Check(const TemplateRecipient& recipient,
-                                                size_t* steps) const {
+                                                RenderCost* cost) const {
   MessageRenderer renderer(*compiled_, recipient);
   absl::StatusOr<uint64_t> bytes = renderer.Check();
-  if (steps != nullptr) *steps += renderer.cost();
+  if (cost != nullptr) {
+    cost->steps += renderer.evaluator().steps();
+    cost->value_bytes += renderer.evaluator().value_bytes();
+  }
   return bytes;
 }
 

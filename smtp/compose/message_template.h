@@ -61,6 +61,11 @@ struct RenderedMessage {
   std::string Joined() const;
 };
 
+struct RenderCost {
+  size_t steps = 0;        // Instructions run, list items visited and names compared.
+  size_t value_bytes = 0;  // What variables insert, with escapes.
+};
+
 class MessageTemplate {
  public:
   // Errors: kInvalidArgument, "html: line 12: ..."; see DraftErrorPointer().
@@ -74,8 +79,9 @@ class MessageTemplate {
   // The approximate size of the message, if Render() succeeds for this recipient. The time depends
   // on the tags and the values, not on the length of the template's text or attachments.
   // Errors: kInvalidArgument, "html: line 12: the variable "name" is missing; ...".
-  // Adds its work to `*steps`, also after an error.
-  absl::StatusOr<uint64_t> Check(const TemplateRecipient& recipient, size_t* steps = nullptr) const;
+  // Adds its work to `*cost`, also after an error.
+  absl::StatusOr<uint64_t> Check(const TemplateRecipient& recipient,
+                                 RenderCost* cost = nullptr) const;
   // Errors: those of Check().
   absl::StatusOr<RenderedMessage> Render(const TemplateRecipient& recipient,
                                          const MessageStamp& stamp) const;

@@ -495,10 +495,14 @@ bool Evaluator::PutVariable(const Instruction& tag, Escape escape) {
     case ValueKind::kTrue:
       return Put(tag, "true");
     case ValueKind::kText:
-    case ValueKind::kNumber:
-      value_bytes_ += value->bytes.size();
-      if (IsUtf8(value->bytes)) return PutEscaped(tag, value->bytes, escape);
-      return Fail(tag, format("the value of {} is not UTF-8", Excerpt(tag.text)));
+    case ValueKind::kNumber: {
+      if (!IsUtf8(value->bytes))
+        return Fail(tag, format("the value of {} is not UTF-8", Excerpt(tag.text)));
+      const size_t before = bytes_;
+      const bool fits = PutEscaped(tag, value->bytes, escape);
+      value_bytes_ += bytes_ - before;
+      return fits;
+    }
     case ValueKind::kList:
     case ValueKind::kObject:
       break;

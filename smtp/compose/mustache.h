@@ -98,12 +98,11 @@ class Evaluator {
   absl::Status Run(const Program& program, bool html, size_t bytes_max, std::string* out);
   // The size of the last result.
   size_t bytes() const { return bytes_; }
-  // The work of all runs, in steps. It includes the reading of values.
-  size_t cost() const { return steps_ + value_bytes_ / kValueBytesPerStep; }
+  // The work of all runs: their steps, and the bytes that variables have inserted, with escapes.
+  size_t steps() const { return steps_; }
+  size_t value_bytes() const { return value_bytes_; }
 
  private:
-  static constexpr size_t kValueBytesPerStep = 4;
-
   enum class Escape { kNone, kHtml, kUrl };
   struct Position {
     size_t index = 0;

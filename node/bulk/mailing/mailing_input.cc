@@ -12,6 +12,7 @@
 #include "node/bulk/mailing/mailings.h"
 #include "node/common/error_detail.h"
 #include "node/inbound/api/json.h"
+#include "node/lists/mailing_recipients.h"
 #include "node/outbound/render/templated_mail.h"
 #include "queue/state/mailings.h"
 #include "smtp/compose/field_values.h"
@@ -26,8 +27,6 @@ constexpr size_t kRecipientsPerSplitBatch = 1000;
 // Escapes make JSON text longer than the values in it.
 constexpr size_t kVariablesJsonBytesMax = 8 * smtp::kVariablesBytesMax;
 constexpr size_t kUnsubscribeTokenBytes = 160;
-// For all recipients of a request: about half a second.
-constexpr size_t kRequestStepsMax = 20'000'000;
 // 2200-01-01. Later times would overflow as microseconds in sums.
 constexpr int64_t kMailingSecondsMax = 7'258'118'400;
 
@@ -87,7 +86,7 @@ absl::StatusOr<command::MailingRecipient> StoredRecipientOf(const smtp::MessageT
                                                             const admin::MailingRecipient& given,
                                                             std::string_view unsubscribe_url,
                                                             uint64_t bytes_max, std::string* key,
-                                                            size_t* steps) {
+                                                            smtp::RenderCost* cost) {
   const absl::StatusOr<smtp::WrittenAddress> address = smtp::ReadAddress(given.address());
   if (!address.ok() || address->path.domain_kind != smtp::DomainKind::kName) {
     return absl::InvalidArgumentError("the address is not valid; expected user@domain");
@@ -113,7 +112,7 @@ absl::StatusOr<command::MailingRecipient> StoredRecipientOf(const smtp::MessageT
     smtp::AddRecipientField(variables, header.name(), *value);
   }
   HOLDFAST_ASSIGN_OR_RETURN(const uint64_t bytes,
-                            compiled.Check({stored.address(), variables, unsubscribe_url}, steps));
+                            compiled.Check({stored.address(), variables, unsubscribe_url}, cost));
   if (bytes > bytes_max) {
     return MakeStatus(
         absl::StatusCode::kInvalidArgument,
@@ -125,18 +124,26 @@ absl::StatusOr<command::MailingRecipient> StoredRecipientOf(const smtp::MessageT
   return stored;
 }
 
+std::optional<std::string> ExceededRenderLimit(const smtp::RenderCost& cost) {
+  if (cost.steps > lists::kRequestStepsMax)
+    return format("takes more than {} steps to render", lists::kRequestStepsMax);
+  if (cost.value_bytes > lists::kRequestValueBytesMax)
+    return format("inserts more than {} MiB of values", lists::kRequestValueBytesMax >> 20);
+  return std::nullopt;
+}
+
 // Whether the stream is at fault, not the list. A row may have its own URL, and a section may test
 // for one, so the template alone does not tell.
 bool LacksOnlyUnsubscribeUrl(const smtp::MessageTemplate& compiled,
                              const RequestRecipients& recipients, const RecipientRules& rules) {
   if (!rules.unsubscribe_url.empty() || !compiled.uses_unsubscribe_url()) return false;
   std::string key;
-  size_t steps = 0;
+  smtp::RenderCost cost;
   const auto passes = [&](const admin::MailingRecipient& one, std::string_view url) {
-    return StoredRecipientOf(compiled, one, url, rules.message_bytes_max, &key, &steps).ok();
+    return StoredRecipientOf(compiled, one, url, rules.message_bytes_max, &key, &cost).ok();
   };
   return std::any_of(recipients.begin(), recipients.end(), [&](const auto& one) {
-    return steps < kRequestStepsMax && passes(one, "https://unsubscribe.invalid/") &&
+    return !ExceededRenderLimit(cost) && passes(one, "https://unsubscribe.invalid/") &&
            !passes(one, "");
   });
 }
@@ -225,7 +232,7 @@ absl::StatusOr<StoredRecipients> CheckMailingRecipients(const smtp::MessageTempl
   if (!url.empty()) url.append(kUnsubscribeTokenBytes, 'a');
   StoredRecipients valid;
   std::unordered_set<std::string> seen;
-  size_t steps = 0;
+  smtp::RenderCost cost;
   for (int i = 0; i < recipients.size(); ++i) {
     if (rules.is_late()) {
       return MakeStatus(absl::StatusCode::kUnavailable,
@@ -234,12 +241,12 @@ absl::StatusOr<StoredRecipients> CheckMailingRecipients(const smtp::MessageTempl
     }
     std::string key;
     auto stored =
-        StoredRecipientOf(compiled, recipients[i], url, rules.message_bytes_max, &key, &steps);
-    if (steps > kRequestStepsMax) {
+        StoredRecipientOf(compiled, recipients[i], url, rules.message_bytes_max, &key, &cost);
+    if (const std::optional<std::string> excess = ExceededRenderLimit(cost)) {
       return MakeStatus(absl::StatusCode::kInvalidArgument,
-                        "recipients: the template takes more than {} steps to render for the first "
-                        "{} of {} recipients; send fewer at once, or simplify the template",
-                        kRequestStepsMax, i + 1, recipients.size());
+                        "recipients: the template {} for the first {} of {} recipients; send fewer "
+                        "at once, or simplify the template",
+                        *excess, i + 1, recipients.size());
     }
     if (stored.ok() && rules.readdress) {
       if (absl::Status allowed = rules.readdress(&*stored); !allowed.ok()) stored = allowed;

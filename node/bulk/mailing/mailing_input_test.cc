@@ -4,6 +4,8 @@
 
 #include "base/text.h"
 #include "node/common/error_detail.h"
+#include "node/lists/mailing_recipients.h"
+#include "smtp/compose/variables.h"
 
 namespace holdfast::node {
 namespace {
@@ -125,6 +127,58 @@ TEST(MailingInputTest, TheStartIsAtMostThirtyDaysAheadAndBeforeTheDeadline) {
 TEST(MailingInputTest, OwnersDoNotShareKeys) {
   EXPECT_NE(HashedMailingId("ab", "c"), HashedMailingId("a", "bc"));
   EXPECT_NE(HashedMailingId("", "key"), HashedMailingId("shop", "key"));
+}
+
+admin::MailingContent RepeatingContent(std::string_view piece, int count) {
+  admin::MailingContent content;
+  content.set_from("news@shop.example");
+  content.set_subject("News");
+  for (int i = 0; i < count; ++i) content.mutable_text()->append(piece);
+  return content;
+}
+
+TEST(MailingInputTest, TheValuesThatARequestInsertsAreLimited) {
+  RequestRecipients given;
+  const std::string variables = format(R"({{"a":"{}"}})", std::string(1024, 'x'));
+  for (int i = 0; i < 1100; ++i) AddGivenRecipient(given, format("u{}@x.test", i), variables);
+  admin::MailingResponse response;
+  const auto stored = CheckMailingRecipients(*CompileMailing(RepeatingContent("{{a}}", 1024)),
+                                             given, {}, &response);
+  EXPECT_NE(Message(stored.status()).find("1024 MiB of values for the first 1025 of"),
+            std::string::npos)
+      << stored.status();
+}
+
+TEST(MailingInputTest, TheBatchesOfAListStayWithinTheLimitsOfARequest) {
+  for (const auto& [piece, count] :
+       std::vector<std::pair<std::string, int>>{{"{{a}}", 1000},
+                                                {"{{#a}}{{.}}{{/a}}", 1000},
+                                                {"{{#each this}}{{@root.a}}{{/each}}", 200},
+                                                {"{{#if b}}{{a.length}}{{/if}}", 200},
+                                                {"a b {{c}}{{email}}", 9000}}) {
+    admin::ParseListRequest request;
+    admin::MailingContent& content = *request.mutable_content() = RepeatingContent(piece, count);
+    content.set_html(content.text());
+    content.set_subject("a b c");  // Only columns that the template mentions become variables.
+    request.set_list("email,a,b,c\n");
+    for (int i = 1000; i < 1250; ++i)
+      *request.mutable_list() += format("u{}@x.test,{},1,2\n", i, std::string(400, '&'));
+    const admin::ParseListResponse list = lists::ReadMailingRecipients(request);
+    ASSERT_GT(list.batches_size(), 1) << piece;
+    smtp::VariablesWriter row;
+    row.BeginObject();
+    row.Key("a").Text(std::string(400, '&'));
+    row.Key("b").Text("1");
+    row.Key("c").Text("2");
+    row.End();
+    smtp::RenderCost cost;
+    ASSERT_TRUE(
+        CompileMailing(content).value().Check({"u1000@x.test", row.Finish(), ""}, &cost).ok())
+        << piece;
+    const auto rows = static_cast<size_t>(list.batches(0).recipients_size());
+    EXPECT_LE(rows * cost.steps, lists::kRequestStepsMax) << piece;
+    EXPECT_LE(rows * cost.value_bytes, lists::kRequestValueBytesMax) << piece;
+  }
 }
 
 }  // namespace

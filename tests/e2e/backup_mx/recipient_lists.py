@@ -180,14 +180,16 @@ def a_truncated_export_changes_nothing():
     with started_node() as node:
         host(node, ["a.test", "b.test"])
         load(node, "ann@a.test\nbob@a.test\n")
-        for cut, *options in (("bob@a.",), ("bob@a.te",), ("bob@a.te", "--skip-unhosted"), ("bob@other.te",)):
-            expect_refused(load(node, "ann@a.test\n" + cut, "--complete", *options, check=False), "truncated")
+        for cut in ("bob@a.", "bob@a.te", "bob@other.te"):
+            expect_refused(load(node, "ann@a.test\n" + cut, "--complete", check=False), "truncated")
         expect_refused(load(node, "x@a.test ann@a.test\nx@b.test y@b.te", "--aliases", "--complete", check=False),
                        "truncated")
         expect_refused(node.cli("hosted", "import", "-", "--complete", input_text="a.test [x.invalid] back",
                                 check=False), "truncated")
         node.cli("hosted", "show", "b.test")
         expect_said(load(node, "ann@a.test\nx@other.test\nbob@a.test", "--complete", check=False), 1, "+0 -0")
+        # A valid address is no sign of truncation, even if a hosted domain begins with its domain.
+        expect_said(load(node, "ann@a.test\nbob@a.test\nc@b.te", "--complete", "--skip-unhosted"), 0, "b.te")
 
 
 def a_replaced_domain_names_what_changed():

@@ -69,8 +69,6 @@ def bad_input(world):
             (good, "{{city}}", [], "the columns are: email"),
             ('email,city\nnever@x.example,A\nnever2@x.example,"A\nBcc: b@x.example"\n', "{{city}}", [], "list.csv:3:"),
             (good, "{{#open}}", [], "subject"),
-            (good, "x", ["--html", str(world.folder / "list.csv")], "is the recipient list"),
-            (good, "x", ["--attach", str(world.folder / "list.csv")], "is the recipient list"),
             (good, "x", ["--at", "31d"], "30 days"),
             (good, "x", ["--at", "2020-01-01"], "in the past"),
             (good, "x", ["--stream", "nowhere"], "nowhere"),
@@ -78,6 +76,35 @@ def bad_input(world):
         said = refusal(world, rows, subject, *flags)
         expect(words in said, f"{words!r} is missing: {said}")
     expect_equal(len(world.node.cli_json("mailing", "list")["mailings"]), len(before), "mailings")
+
+
+def list_as_content(world):
+    path = str(world.folder / "list.csv")
+    for option in ("html", "attach"):
+        result = send(world, f"email\n{option}@team.example\n", "team", f"--{option}", path)
+        expect(any("is the recipient list" in one for one in result["warnings"]), result["warnings"])
+        world.wait_for(f"{option}@team.example")
+    command = [harness.find_binary("ops/cli/holdfast"), "--socket", str(world.node.socket),
+               *arguments(world, "email\nasked@team.example\n", "team", "--attach", path, "--no-wait")]
+    for answer, code in ((b"n\n", 1), (b"y\n", 0)):
+        keyboard, terminal = pty.openpty()
+        os.write(keyboard, answer)
+        run = subprocess.run(command, stdin=terminal, stdout=terminal, stderr=terminal, timeout=SECONDS, check=False)
+        expect_equal(run.returncode, code, os.read(keyboard, 1 << 16).decode())
+        os.close(keyboard)
+        os.close(terminal)
+    world.wait_for("asked@team.example")
+
+
+def costly_templates(world):
+    links = "https://shop.example/?u={{id}}&e={{email}}\n" * 50
+    answer = world.request("POST", "/v1/mailings", {
+        "from": SENDER, "subject": "links", "text": links, "html": links, "dry_run": True,
+        "recipients": [{"email": one, "variables": {"id": "x" * 36}} for one in addresses("subscriber", 10_000)]})
+    expect(answer.status < 300, answer.body)
+    # Together, these rows take more steps than one request may.
+    rows = "email,a,b,c\n" + "".join(f"{one},1,2,3\n" for one in addresses("tags", 250))
+    expect_equal(send(world, rows, "a b", "--dry-run", text="{{c}} " * 19_000)["valid"], 250, "valid rows")
 
 
 def dry_run_and_warnings(world):
@@ -188,7 +215,7 @@ def campaign(world):
 
 def late_groups():
     """A frozen node keeps its groups until the election timeout, so they cannot confirm a pause."""
-    with World(nodes=3, timers={"election_min": "10s", "election_max": "15s"}) as world:
+    with World(nodes=3, timers={"election_min": "10s", "election_max": "15s"}, steady_leaders=False) as world:
         world.cluster.wait_home()
         mailing_id = send(world, list_of(addresses("late", 3000)), "late", "--at", "1h")["mailing"]["id"]
         leaders = {one["group"]: int(one["leader_node_id"]) for one in world.cluster.status()["groups"]}
@@ -207,7 +234,8 @@ def late_groups():
 
 def pause_kill_resume():
     people = addresses("person", 600)
-    with World(nodes=3, policy='streams { name: "news" kind: BULK message_rate: "60/1s" }') as world:
+    with World(nodes=3, policy='streams { name: "news" kind: BULK message_rate: "60/1s" }',
+               steady_leaders=False) as world:
         mailing_id = send(world, list_of(people), "news", "--stream", "news", "--no-wait")["mailing"]["id"]
         wait_until(lambda: len(copies(world, "person")) >= 20, SECONDS, "the mailing has begun")
         expect_equal(world.nodes[1].cli_json("mailing", "pause", mailing_id)["late_groups"], [], "late groups")
@@ -246,7 +274,9 @@ def main():
                                ("progress bar, failures and summary", failures_and_progress),
                                ("schedule and cancel", schedule_and_cancel),
                                ("why mail waits", why_mail_waits),
-                               ("a campaign is listed, paused and resumed", campaign)):
+                               ("a campaign is listed, paused and resumed", campaign),
+                               ("the list as content causes a warning or a question", list_as_content),
+                               ("costly templates are accepted, in batches that fit", costly_templates)):
             counter.run(name, function, world)
     counter.run("late groups are named", late_groups)
     counter.run("pause, kill -9 and resume", pause_kill_resume)
