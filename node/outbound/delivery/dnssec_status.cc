@@ -14,6 +14,12 @@ namespace {
 constexpr const char* kRootKeyAdvice =
     "install dns-root-data or set resolver.trust_anchor_file, and restart the node";
 
+// A failed validation does not show which of the two is at fault.
+constexpr const char* kValidationAdvice =
+    "Either the trust anchor is outdated (upgrade dns-root-data or update "
+    "resolver.trust_anchor_file, and restart the node), or the resolver returns no DNSSEC records "
+    "(use one that does)";
+
 std::string MissingRootKey() { return format("the trust anchor {} cannot be read", kRootKey); }
 
 }  // namespace
@@ -30,8 +36,7 @@ std::shared_ptr<smtp::DnssecWatch> MakeDnssecWatch() {
   return std::make_shared<smtp::DnssecWatch>([](const smtp::DnssecFinding& finding) {
     if (finding.state == State::kWorks) return Log(LogLevel::kInfo, "dnssec_works", {});
     Log(LogLevel::kWarn, "dnssec_broken",
-        {{"reason", finding.why},
-         {"advice", "DANE is disabled until the name servers return DNSSEC records"}});
+        {{"reason", finding.why}, {"advice", format("DANE is disabled. {}", kValidationAdvice)}});
   });
 }
 
@@ -41,6 +46,12 @@ std::string DnssecWarning(const smtp::DnssecWatch* watch) {
   if (finding.why.empty()) return "";
   if (finding.why == MissingRootKey()) {
     return format("DANE is disabled: {}; {}", finding.why, kRootKeyAdvice);
+  }
+  if (finding.state == State::kBroken) {
+    return format(
+        "DANE is disabled: DNSSEC validation fails. {}. To do without DANE, set "
+        "`resolver {{ trust_anchor_file: \"off\" }}` in the node file. Details: {}",
+        kValidationAdvice, finding.why);
   }
   return format(
       "DANE is disabled: this machine's resolver returns no DNSSEC records ({}). Use one that "

@@ -326,6 +326,18 @@ def without_signatures_mail_goes_on(world: World) -> str:
     return warnings
 
 
+def outdated_trust_anchor_is_named(world: World) -> str:
+    anchor = world.directory / "previous.key"
+    anchor.write_text(f". IN DS 20326 13 2 {'AB' * 32}\n")
+    with harness.Node(harness.NodeOptions(node_extra=f'resolver {{ trust_anchor_file: "{anchor}" }}\n')) as node:
+        node.start()
+        node.cli("route", "test", "wrong.example", check=False)  # The first lookup starts the test.
+        wait_until(lambda: "event=dnssec_broken" in node.log_text(), SECONDS, "an event")
+        warnings = " ".join(node.cli_json("status")["warnings"])
+        expect("trust anchor is outdated" in warnings and "dns-root-data" in warnings, warnings)
+    return warnings
+
+
 def missing_trust_anchor_is_reported() -> None:
     hide = ("unshare", "--mount", "sh", "-c", 'mount -t tmpfs tmpfs /usr/share/dns && exec "$@"', "sh")
     with harness.Node(harness.NodeOptions(enter=hide)) as node:
@@ -378,6 +390,7 @@ def main() -> int:
         counter.run("DANE: the next host gets what the first can't have", next_host_gets_it, world)
         counter.run("DANE: explain says it", explain_says_it, world)
         counter.run("DANE: a resolver without signatures", without_signatures_mail_goes_on, world)
+        counter.run("DANE: an outdated trust anchor", outdated_trust_anchor_is_named, world)
         counter.run("DANE: no trust anchor", missing_trust_anchor_is_reported)
         counter.run("DANE: a person may say otherwise", person_may_say_otherwise, world)
     return counter.finish()
