@@ -153,6 +153,38 @@ export const stories = {
 };
 
 export const dialogs = {
+  async "a panel's buttons act only on the recipients that it shows"({ user, cluster }) {
+    const [gone, full, second] = ["former", "full", "full2"].map((name) => `${name}@panel.example`);
+    const panel = user.page.locator(".panel");
+    const buttons = panel.getByRole("button", { name: /^(Remove|Bounce|Hold|Retry now)$/ });
+    async function openWithoutButtons(to, shown) {
+      const { id } = await cluster.send({ to });
+      await cluster.until(
+        async () => (await cluster.json("queue", "show", id)).recipients[0].attempts > 0,
+        "the first attempt",
+      );
+      await user.open(`messages?q=${shown}&id=${id}`);
+      await user.sees("queued for 1 other recipient", panel);
+      assert.equal(await buttons.count(), 0);
+      return id;
+    }
+    async function remove(id, addresses) {
+      await user.click("Remove", panel);
+      await user.sees(`This affects the mail for ${addresses.join(", ")}.`);
+      await user.fill("Reason", "not needed");
+      await user.confirm();
+      await cluster.catchUp();
+      const { copies } = await cluster.json("kept", "list", id, "--removed");
+      assert.deepEqual(new Set(copies.map(({ recipient }) => recipient)), new Set(addresses));
+    }
+    const partlyEnded = await openWithoutButtons([gone, full], gone);
+    await panel.getByLabel("Recipient", { exact: true }).selectOption(full);
+    await remove(partlyEnded, [full]);
+    const bothWaiting = await openWithoutButtons([full, second], second);
+    await user.click("show all recipients", panel);
+    await remove(bothWaiting, [full, second]);
+  },
+
   async "filter, hold, reroute, bounce and erase"({ user, cluster }) {
     for (const domain of ["verbs.example", "via.example"]) await pause(cluster, domain);
     await cluster.catchUp();

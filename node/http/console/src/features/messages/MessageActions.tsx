@@ -8,7 +8,7 @@ import { RedeliverButton } from "@/features/dead-letters/RedeliverButton";
 import { selectionOfCopies } from "@/features/dead-letters/selection";
 import { isPause } from "@/features/destinations/delays";
 import { QueueButton } from "@/features/queue/QueueButton";
-import { to } from "@/lib";
+import { here, plural, to } from "@/lib";
 import { Boundary, Button, Dialog, openDialog, Prose } from "@/ui";
 import { isWaiting } from "./outcomes";
 import type { Source } from "./preview/content";
@@ -38,7 +38,7 @@ interface Props {
   /** Absent if the history has been pruned. */
   message?: TracedMessage;
   recipient?: TracedRecipient;
-  /** Only the mail of these addresses is redelivered. */
+  /** The addresses that the panel shows, unless it shows all. No button acts on any other. */
   asked?: string[];
   queued: Queued;
 }
@@ -60,13 +60,17 @@ export function MessageActions({
   const held = entry?.state === MessageState.HELD;
   const waits = message ? message.recipients.some(isWaiting) : Boolean(entry);
   const stored = waits || copies.length > 0;
+  const waiting = pending.map(({ status }) => status.address);
+  const others = waiting.filter((address) => asked && !asked.includes(address)).length;
+  // The queue's commands act on all waiting recipients of a message.
+  const mayAct = entry && others === 0;
   return (
     <div className="row">
       {stored && (
         <PreviewButton source={{ id, kept: waits ? undefined : selectionOfCopies(copies) }} />
       )}
-      {!held && pending.some(({ delay }) => !isPause(delay)) && (
-        <QueueButton verb="retry" mail={[id]}>
+      {mayAct && !held && pending.some(({ delay }) => !isPause(delay)) && (
+        <QueueButton verb="retry" mail={[id]} recipients={waiting}>
           Retry now
         </QueueButton>
       )}
@@ -75,10 +79,16 @@ export function MessageActions({
       ) : (
         <small>To redeliver, choose a recipient.</small>
       )}
-      {entry &&
+      {mayAct &&
         ([held ? "release" : "hold", "bounce", "remove"] as const).map((verb) => (
-          <QueueButton key={verb} verb={verb} mail={[id]} />
+          <QueueButton key={verb} verb={verb} mail={[id]} recipients={waiting} />
         ))}
+      {others > 0 && (
+        <small>
+          This message is queued for {plural(others, "other recipient")}. For the queue's actions,{" "}
+          <a href={here({ for: "*" })}>show all recipients</a>.
+        </small>
+      )}
       {!stored && known && latest && (
         <small>
           Any kept copy now belongs to <a href={to.message(latest.queueId)}>the redelivery</a>.

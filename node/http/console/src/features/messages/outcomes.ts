@@ -45,8 +45,9 @@ export function stateOf({ outcome, quarantined, redeliveries }: TracedRecipient)
 export const addresseesOf = (message: TracedMessage) =>
   worstFirst(message).filter(({ address }) => !message.events[0]?.archiveCopies.includes(address));
 
-/** The recipient with this address, or else the only one. */
+/** The recipient with this address, or else the only one. "*" stands for all, with archive copies. */
 export function recipientOf(message: TracedMessage, address?: string) {
+  if (address === "*" && message.recipients.length > 1) return undefined;
   const [only, second] = addresseesOf(message);
   return message.recipients.find((one) => one.address === address) ?? (second ? undefined : only);
 }

@@ -12,6 +12,7 @@ import {
   Notice,
   openDialog,
   REASON,
+  Text,
 } from "@/ui";
 import { type Conditions, filterOf, optionsOf } from "./filter";
 import { amount, exceeds, type Tally, tally } from "./tally";
@@ -22,6 +23,8 @@ interface QueueActionProps {
   verb: Verb;
   /** Queue ids, or a filter. */
   mail: string[] | Conditions;
+  /** Of a single message: the waiting ones, which the dialog names. */
+  recipients?: string[];
   onDone?: () => void;
 }
 
@@ -63,7 +66,7 @@ function outcome(verb: Verb, sum: Tally) {
   );
 }
 
-function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
+function QueueActionDialog({ verb, mail, recipients, onDone }: QueueActionProps) {
   const { method, effect, done } = VERBS[verb];
   const byId = Array.isArray(mail);
   // Retrying a destination must not send mail before the time that its sender asked for.
@@ -154,7 +157,12 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
         {counted && !applies && !quarantined && (
           <strong>This applies to none of the selected messages.</strong>
         )}
-        {applies && (
+        {recipients && (applies || quarantined > 0) && (
+          <p>
+            This affects the mail for <Text>{recipients.join(", ")}</Text>.
+          </p>
+        )}
+        {applies && !recipients && (
           <p className="soft">
             This affects {plural(counted.recipients, "recipient")}.
             {counted.recipients > counted.messages &&
@@ -175,6 +183,7 @@ function QueueActionDialog({ verb, mail, onDone }: QueueActionProps) {
 export function QueueButton({
   verb,
   mail,
+  recipients,
   onDone,
   children = label(verb),
   ...button
@@ -185,7 +194,11 @@ export function QueueButton({
       icon={icon}
       method={method}
       {...button}
-      onClick={() => openDialog(<QueueActionDialog verb={verb} mail={mail} onDone={onDone} />)}
+      onClick={() =>
+        openDialog(
+          <QueueActionDialog verb={verb} mail={mail} recipients={recipients} onDone={onDone} />,
+        )
+      }
     >
       {children}
     </Button>
