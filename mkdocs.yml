@@ -92,6 +92,7 @@ nav:
   - Runbooks:
       - Rolling upgrade: runbooks/upgrade.md
       - Loss of quorum: runbooks/lost-majority.md
+      - A cluster formed twice: runbooks/two-clusters.md
       - Salvage mail: runbooks/salvage.md
       - Rolling restart: runbooks/rolling-restart.md
       - Lost node: runbooks/lost-node.md

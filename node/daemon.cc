@@ -119,7 +119,10 @@ void Reload(Node& node, const NodeSettings& running, const std::string& running_
 
 // Also gives up root.
 absl::Status TakeDataDirectory(const NodeSettings& settings) {
-  HOLDFAST_RETURN_IF_ERROR(EnsureDataDirectory(settings.data_dir));
+  // StoreWait tries again, unless that needs root.
+  const bool can_wait = WaitsForRepair() && (settings.user.empty() || geteuid() != 0);
+  if (absl::Status made = EnsureDataDirectory(settings.data_dir); !made.ok() && !can_wait)
+    return made;
   if (settings.user.empty()) {
     if (geteuid() == 0)
       Log(LogLevel::kWarn, "running_as_root", {{"advice", "set `user` in the node file"}});
@@ -167,12 +170,13 @@ int RunNode(const ConfigResult<NodeSettings>& config, const std::string& config_
     return Refuse(IsBindFailure(status) ? kFatal : kBadConfiguration, status);
   }
   if (absl::Status status = TakeDataDirectory(settings); !status.ok())
-    return Refuse(kBadConfiguration, status);
+    return Refuse(WaitsForRepair() && absl::IsUnavailable(status) ? kFatal : kBadConfiguration,
+                  status);
   const auto give_up = [&signals] { return StopWasAsked(signals); };
   if (absl::Status status = node.Start(give_up); !status.ok()) {
     if (status.code() == absl::StatusCode::kCancelled) return exit_code.load();
-    const bool fatal = IsBindFailure(status) || status.code() == absl::StatusCode::kDataLoss ||
-                       status.code() == absl::StatusCode::kInternal;
+    const bool fatal =
+        IsBindFailure(status) || absl::IsDataLoss(status) || absl::IsInternal(status);
     return Refuse(fatal ? kFatal : kBadConfiguration, status);
   }
   started = true;

@@ -13,6 +13,7 @@
 #include "node/config/memory_limit.h"
 #include "node/config/process.h"
 #include "node/daemon.h"
+#include "node/node.h"
 #include "node/program_levels.h"
 #include "node/runtime/store/recover.h"
 #include "node/runtime/store/salvage.h"
@@ -59,6 +60,13 @@ class PlaceholderHelp final : public CLI::Formatter {
            (option->get_expected_max() > 1 ? "  [may be repeated]" : "");
   }
 };
+
+void AddFeatureLevel(CLI::App& app) {
+  app.add_option("--feature-level", "with --check: fail unless this build supports the level")
+      ->type_name("LEVEL")
+      ->check(CLI::Range(holdfast::node::kProgramLevels.min, holdfast::node::kProgramLevels.max))
+      ->needs("--check");
+}
 
 CLI::App* AddRecover(CLI::App& app, holdfast::node::RecoverOptions& recovery) {
   CLI::App* const recover = app.add_subcommand(
@@ -135,10 +143,7 @@ int main(int argc, char** argv) {
   app.add_option("--config", config_file, "node file (protobuf text format); default: all defaults")
       ->type_name("FILE");
   app.add_flag("--check", check, "validate the node file and exit; binds no port");
-  app.add_option("--feature-level", "with --check: fail unless this build supports the level")
-      ->type_name("LEVEL")
-      ->check(CLI::Range(holdfast::node::kProgramLevels.min, holdfast::node::kProgramLevels.max))
-      ->needs("--check");
+  AddFeatureLevel(app);
   app.set_version_flag("--version", holdfast::node::kVersion);
   holdfast::node::RecoverOptions recovery;
   const CLI::App* const recover = AddRecover(app, recovery);
@@ -156,13 +161,16 @@ int main(int argc, char** argv) {
   if (!config_file.empty()) file = holdfast::node::ReadConfigFile(config_file);
   std::fputs(holdfast::node::ProblemLines(file.problems, config_file).c_str(), stderr);
   if (!file.problems.empty()) return RefuseConfiguration(*salvage);
-  if (!check && app.get_subcommands().empty()) {
+  const bool runs = !check && app.get_subcommands().empty();
+  if (runs) {
     const auto trial = holdfast::node::TakeTrialSettings(file.text);
     if (trial) return RunTrial(*trial, config_file);
   }
   const std::string name = AddSavedSettings(config_file, file.text);
   const auto config = holdfast::node::ReadNodeConfig(
-      file.text, {.to_run = !check, .memory_limit_bytes = holdfast::node::ReadMemoryLimit()});
+      file.text, {.to_run = !check,
+                  .memory_limit_bytes = holdfast::node::ReadMemoryLimit(),
+                  .waits_for_storage = runs && holdfast::node::WaitsForRepair()});
   std::fputs(config.ProblemText(name).c_str(), stderr);
   if (check) std::fputs(holdfast::node::ProblemLines(config.warnings, name).c_str(), stderr);
   if (!config.ok()) return RefuseConfiguration(*salvage);

@@ -29,8 +29,8 @@
 #include "node/runtime/dispatch/dot_notes.h"
 #include "node/runtime/relay/node_options.h"
 #include "node/runtime/store/amnesia.h"
+#include "node/runtime/store/disk_probe.h"
 #include "node/runtime/store/divergence_file.h"
-#include "node/runtime/store/free_space.h"
 #include "queue/state/rows.h"
 
 namespace holdfast::node {
@@ -107,7 +107,9 @@ void Node::Impl::AnswerEarly() {
       EarlyFacts{settings_.admin.socket, settings_.node_id, settings_.hostname, clock_.Now(),
                  state_.level.build().min, state_.level.build().max, nullptr,
                  [this] { return forming_.load(); }, settings_.admin.tcp,
-                 [this](const peer_call::Rebuild& request) { return RequestRebuild(request); }});
+                 [this](const peer_call::Rebuild& request) {
+                   return store_wait_.RequestRebuild(request);
+                 }});
   node_.shutdown.Add(StopPhase::kAnnounce, [this] { node_.early->LeaveSocket(); });
   node_.room.OnWaiting([this](const std::string& why) { node_.early->OnWaiting(why); });
   node_.room.OnRemoved([this] {
@@ -119,26 +121,20 @@ void Node::Impl::AnswerEarly() {
   admin_.ServeHttp();
 }
 
-absl::Status Node::Impl::OpenStoreOrWait(const std::function<bool()>& give_up) {
-  const absl::StatusOr<bool> exists = NodeStoreExists(settings_, clock_);
-  absl::Status status = exists.status();
-  status.Update(OfGrpcServer(node_.room.Start(exists.value_or(true))));
-  if (status.ok()) status = OpenStore(*exists, give_up);
-  // The cluster does not let this node begin with an empty directory.
-  const bool is_refused =
-      !exists.value_or(true) && !node_.room.alone() && absl::IsFailedPrecondition(status);
-  const auto ends = [&] {
-    // Its disk was mounted late.
-    if (is_refused && node_.process.restart && NodeStoreExists(settings_, clock_).value_or(false))
-      node_.process.restart();
-    return give_up();
-  };
-  if (is_refused || absl::IsDataLoss(status))
-    HOLDFAST_RETURN_IF_ERROR(WaitForRepair(status, /*may_retry=*/false, ends));
-  return status;
+absl::Status Node::Impl::CheckRebuildCount(const raft::Store& store) const {
+  HOLDFAST_ASSIGN_OR_RETURN(const raft::GroupRecord control, store.LoadGroup(kControlGroup));
+  if (node_.room.alone() || control.conf_state.empty()) return absl::OkStatus();
+  const NodeRow row = RowOfNode(settings_.node_id, ReadNodes(*store.Reader(kControlGroup)));
+  const FormingRecord record = node_.room.record();
+  if (row.removed || (row.rebuild.count == record.rebuild_count &&
+                      (record.rebuild_count == 0 || row.token == record.token)))
+    return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kDataLoss,
+                    "{}: the store or the file `forming` is from before the node's last rebuild",
+                    settings_.data_dir);
 }
 
-absl::Status Node::Impl::OpenStore(bool exists, const std::function<bool()>& give_up) {
+absl::Status Node::Impl::OpenStore(const std::function<bool()>& give_up) {
   // Read at every start: a first start that ended before its policy was replicated must not leave
   // the default one in effect. ClusterDuties proposes it only if there is none yet.
   const auto check_seed = [this]() -> absl::Status {
@@ -147,24 +143,19 @@ absl::Status Node::Impl::OpenStore(bool exists, const std::function<bool()>& giv
   };
   const auto first_nodes = [&]() -> absl::StatusOr<FirstNodes> {
     HOLDFAST_RETURN_IF_ERROR(check_seed());
-    if (joins()) return node_.room.Join(give_up);
+    // The disk may be mounted while the node waits for its peers.
+    const auto ends = [&] {
+      if (NodeStoreExists(settings_, clock_).value_or(false)) node_.process.restart();
+      return give_up();
+    };
+    if (joins()) return node_.room.Join(ends);
     forming_.store(true);
-    absl::StatusOr<FirstNodes> first = node_.room.Form(give_up);
+    absl::StatusOr<FirstNodes> first = node_.room.Form(ends);
     forming_.store(false);
     return first;
   };
-  if (exists) {
-    HOLDFAST_RETURN_IF_ERROR(WaitAfterDamage(give_up));
-    HOLDFAST_RETURN_IF_ERROR(WaitForSpace(SpaceToOpen(), give_up));
-  }
-  absl::StatusOr<OpenedStore> opened;
-  while (true) {
-    opened = OpenNodeStore(settings_, clock_, node_.room.cluster_id(), first_nodes);
-    if (!exists || opened.status().code() != absl::StatusCode::kResourceExhausted) break;
-    // It takes more than that: a large log to bring into tables.
-    HOLDFAST_ASSIGN_OR_RETURN(const FreeSpace too_little, FreeSpaceOf(settings_.data_dir));
-    HOLDFAST_RETURN_IF_ERROR(WaitForSpace(MoreSpaceThan(too_little), give_up));
-  }
+  absl::StatusOr<OpenedStore> opened =
+      OpenNodeStore(settings_, clock_, node_.room.cluster_id(), first_nodes);
   HOLDFAST_RETURN_IF_ERROR(opened.status());
   HOLDFAST_RETURN_IF_ERROR(CheckRebuildCount(*opened->store));
   node_.store = std::move(opened->store);
@@ -460,6 +451,20 @@ void Node::Impl::AddDuties() {
   if (ProcessLogWriter() != nullptr) AddLogWatch(env, *ProcessLogWriter());
 }
 
+void Node::Impl::AddStoreDuties() {
+  RecordMount(settings_.data_dir);
+  if (node_.room.alone()) return;
+  const auto is_rebuilt = [this] {
+    const RebuildRow own = RowOfNode(settings_.node_id, node_.relay->cluster().nodes()).rebuild;
+    // While it catches up, the node also applies the end of its earlier rebuilds.
+    return own.count > 0 && own.count == node_.room.record().rebuild_count &&
+           own.phase == RebuildRow::Phase::kNone;
+  };
+  store_duties_ = node_.shutdown.Make<StoreDuties>(
+      StopPhase::kJobs,
+      StoreDuties::Parts{node_.env(), settings_, *node_.store, node_.room.gate(), is_rebuilt});
+}
+
 void Node::Impl::CheckPolicyFile() {
   constexpr uint32_t kVersionsMax = 100;
   if (settings_.policy_file.empty()) return;
@@ -529,18 +534,22 @@ absl::Status Node::Impl::WaitForMail(const std::function<bool()>& give_up) const
 absl::Status Node::Impl::Start(const std::function<bool()>& give_up) {
   clock_file_.emplace(settings_.data_dir, ReadKernelBootId(), ProcessClock());
   AnswerEarly();
-  HOLDFAST_RETURN_IF_ERROR(OpenStoreOrWait(give_up));
+  const absl::StatusOr<bool> has_store = store_wait_.FindStore();
+  HOLDFAST_RETURN_IF_ERROR(OfGrpcServer(node_.room.Start(has_store)));
+  const auto open = [&] { return OpenStore(give_up); };
+  HOLDFAST_RETURN_IF_ERROR(store_wait_.Run(has_store, open, give_up));
   crash_file_ =
       node_.shutdown.Make<CrashFile>(StopPhase::kStorage, settings_.data_dir, clock_.Now());
   state_.health.SetCrashBackoff(crash_file_->Backoff() > absl::ZeroDuration());
   node_.early->WaitsNoMore();
   // It may crash again before its first heartbeat.
   if (const Problem crashes = crash_file_->ProblemAt(clock_.Now()); !crashes.text.empty())
-    TellPeers(crashes);
+    store_wait_.TellPeers(crashes);
   const absl::Status started = StartGroups();
-  if (absl::IsDataLoss(started) && node_.host != nullptr)
+  if (absl::IsDataLoss(started) && node_.host != nullptr &&
+      !raft::ReportsSystemError(Message(started)))
     RecordDamage(settings_.data_dir, std::string(Message(started)));
-  HOLDFAST_RETURN_IF_ERROR(started);
+  if (!started.ok()) return store_wait_.RestartAfter(started);
   HOLDFAST_RETURN_IF_ERROR(WaitForLeadership());
   admin_.Start(bulk_);
   node_.early->LeaveSocket();

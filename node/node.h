@@ -72,6 +72,9 @@ class Node {
   std::unique_ptr<Impl> impl_;
 };
 
+// Whether the process stays up while it cannot use its store, as it does under a supervisor.
+bool WaitsForRepair();
+
 // Compares two valid node files. Names the top-level settings that differ and need a restart to
 // take effect, comma separated; "" if none.
 std::string SettingsThatNeedRestart(const std::string& running_text,

@@ -13,7 +13,8 @@
 #include "node/node_components.h"
 #include "node/runtime/store/clock_file.h"
 #include "node/runtime/store/crash_file.h"
-#include "node/runtime/store/store_rebuild.h"
+#include "node/runtime/store/store_duties.h"
+#include "node/store_wait.h"
 
 namespace holdfast::node {
 
@@ -29,29 +30,14 @@ class Node::Impl {
   void CheckPolicyFile();
 
  private:
-  // --- node_absence.cc. kCancelled: `give_up` returned true. ---
-  // Waits for their answers, at most a second.
-  void TellPeers(const Problem& problem);
-  // Asks for a rebuild, and restarts the process after it. It returns if there is no supervisor and
-  // the rebuild does not begin soon, or, with `may_retry`, when it is time to try the store again.
-  absl::Status WaitForRepair(const absl::Status& cause, bool may_retry,
-                             const std::function<bool()>& give_up);
-  StoreRebuild::Progress AdvanceRebuild(StoreRebuild& rebuild);
-  // From `holdfast node rebuild`, on any thread.
-  absl::Status RequestRebuild(const peer_call::Rebuild& request);
   // kDataLoss: the store and the file `forming` are from different rebuilds.
   absl::Status CheckRebuildCount(const raft::Store& store) const;
   void AddStoreDuties();
-  absl::Status WaitAfterDamage(const std::function<bool()>& give_up);
-  absl::Status WaitForSpace(const NeededSpace& needed, const std::function<bool()>& give_up);
-
-  // --- node.cc ---
   // Whether it begins as a learner: it was added to the cluster, or rebuilt.
   bool joins() const {
     return settings_.cluster && (settings_.cluster->join || node_.room.record().rebuild_count > 0);
   }
-  absl::Status OpenStore(bool exists, const std::function<bool()>& give_up);
-  absl::Status OpenStoreOrWait(const std::function<bool()>& give_up);
+  absl::Status OpenStore(const std::function<bool()>& give_up);
   // Starts accepting connections. False if it already did.
   bool Listen();
   // /healthz, /readyz, `holdfast status`: available from startup.
@@ -96,9 +82,8 @@ class Node::Impl {
   BulkServices bulk_{node_};
   AdminServices admin_{node_};
   std::atomic<bool> forming_{false};
-  std::atomic<bool> is_out_of_service_{false};
-  Mutex mutex_;
-  std::optional<peer_call::Rebuild> requested_rebuild_ ABSL_GUARDED_BY(mutex_);
+  StoreWait store_wait_{node_};
+  std::unique_ptr<StoreDuties> store_duties_;
   size_t sessions_max_ = 0;
   std::optional<ClockFile> clock_file_;
   std::string seed_policy_text_;

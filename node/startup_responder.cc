@@ -1,12 +1,11 @@
 #include "node/startup_responder.h"
 
-#include <chrono>
-#include <thread>
 #include <utility>
 
 #include "base/log.h"
 #include "base/status.h"
 #include "node/config/process.h"
+#include "node/runtime/store/free_space.h"
 
 namespace holdfast::node {
 namespace {
@@ -15,7 +14,6 @@ namespace {
 // minutes, but not all do.
 constexpr absl::Duration kSlowStart = absl::Seconds(10);
 constexpr char kStarts[] = "this node is starting";
-constexpr std::chrono::milliseconds kSpaceLookInterval(200);
 
 }  // namespace
 
@@ -62,30 +60,29 @@ void StartupResponder::LeaveSocket() {
   (void)NotifySystemd("STATUS=");
 }
 
-absl::Status StartupResponder::WaitForSpace(const std::string& data_dir, const NeededSpace& needed,
-                                            const std::function<bool()>& give_up) {
-  HOLDFAST_ASSIGN_OR_RETURN(FreeSpace free, FreeSpaceOf(data_dir));
-  if (needed.MetBy(free)) return absl::OkStatus();
+void StartupResponder::OnNoSpace(const std::string& data_dir) {
+  const FreeSpace free = FreeSpaceOf(data_dir).value_or(FreeSpace());
+  // If there is that much, a long write-ahead log needs more.
+  const uint64_t insufficient = CheckSpaceToOpen(data_dir, free).ok() ? free.bytes : 0;
   Log(LogLevel::kError, "no_space",
       {{"data_dir", data_dir},
        {"free_bytes", free.bytes},
-       {"needed_bytes", needed.least.bytes},
+       {"needed_bytes", insufficient + kSpaceToOpen.bytes},
        {"free_files", free.files},
-       {"needed_files", needed.least.files},
+       {"needed_files", kSpaceToOpen.files},
        {"advice", "free some space on this file system; the node then continues automatically"}});
   parts_.health.SetNoSpace(true);
   (void)parts_.listen();  // The listener may already be accepting.
   // Ready to answer, if only with 452: the service manager must not end it.
   (void)NotifySystemd("READY=1\nSTATUS=waiting for free disk space");
-  while (!needed.MetBy(free)) {
-    if (give_up()) return absl::CancelledError("stopped while it waited for disk space");
-    std::this_thread::sleep_for(kSpaceLookInterval);
-    HOLDFAST_ASSIGN_OR_RETURN(free, FreeSpaceOf(data_dir));
-  }
+}
+
+void StartupResponder::OnSpaceBack(const std::string& data_dir) {
+  const FreeSpace free = FreeSpaceOf(data_dir).value_or(FreeSpace());
+  parts_.health.SetStarting(kStarts);
   parts_.health.SetNoSpace(false);
   Log(LogLevel::kInfo, "space_back", {{"free_bytes", free.bytes}});
   (void)NotifySystemd("STATUS=");
-  return absl::OkStatus();
 }
 
 void StartupResponder::OnTick(bool policy_known) {

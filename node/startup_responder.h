@@ -16,7 +16,6 @@
 #include "node/admin/core/early_admin.h"
 #include "node/common/alarm.h"
 #include "node/replication/env/node_health.h"
-#include "node/runtime/store/free_space.h"
 #include "smtp/server/listener.h"
 
 namespace holdfast::node {
@@ -39,9 +38,9 @@ class StartupResponder {
   void WaitsNoMore();
   // The same while it waits for an operator. Clients are not told `why`, which names files.
   void OnOutOfService(const std::string& why);
-  // Answers 452 until the disk of `data_dir` has the needed space. kCancelled: `give_up`.
-  absl::Status WaitForSpace(const std::string& data_dir, const NeededSpace& needed,
-                            const std::function<bool()>& give_up);
+  // Clients get 452 from the first call until the second.
+  void OnNoSpace(const std::string& data_dir);
+  void OnSpaceBack(const std::string& data_dir);
   // Releases the admin socket for AdminService.
   void LeaveSocket();
   // Admits clients once the cluster's policy and users are known.

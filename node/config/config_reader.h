@@ -70,6 +70,8 @@ struct NodeReadOptions {
   bool to_run = false;
   // ReadMemoryLimit(), to which the default budgets are fitted. 0: no limit.
   uint64_t memory_limit_bytes = 0;
+  // The node will wait for a data directory that it cannot use now, so that is no problem.
+  bool waits_for_storage = false;
 };
 
 // The node file's meaning. An empty text is valid: all defaults.

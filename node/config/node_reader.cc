@@ -152,6 +152,7 @@ class NodeReader {
     struct stat entry {};
     while (stat(path.c_str(), &entry) != 0) {
       if (errno != ENOENT) {
+        if (options_.waits_for_storage && errno != ENOTDIR) return;
         root_.Problem("data_dir", format("cannot use data_dir `{}`: {}", settings_.data_dir,
                                          std::strerror(errno)));
         return;
@@ -163,7 +164,7 @@ class NodeReader {
     if (!S_ISDIR(entry.st_mode)) {
       root_.Problem("data_dir", format("data_dir `{}`: `{}` is not a directory", settings_.data_dir,
                                        path.string()));
-    } else if (access(path.c_str(), W_OK | X_OK) != 0) {
+    } else if (!options_.waits_for_storage && access(path.c_str(), W_OK | X_OK) != 0) {
       root_.Problem("data_dir", format("cannot write to `{}` for data_dir `{}`: {}", path.string(),
                                        settings_.data_dir, std::strerror(errno)));
     }

@@ -39,7 +39,10 @@ absl::Status WriteDurably(const std::string& path, const std::string& text) {
 }
 
 absl::StatusOr<std::optional<std::string>> ReadSmallFile(const std::string& path) {
-  if (access(path.c_str(), F_OK) != 0) return std::optional<std::string>();
+  if (access(path.c_str(), F_OK) != 0) {
+    if (errno == ENOENT || errno == ENOTDIR) return std::optional<std::string>();
+    return FileError("cannot read", path);
+  }
   std::ifstream in(path, std::ios::binary);
   std::string text(kSmallFileBytesMax, '\0');
   in.read(text.data(), static_cast<std::streamsize>(text.size()));

@@ -26,7 +26,8 @@ void PrintAutomaticActions(const admin::ActionListResponse& list, std::ostream& 
       out << format("  next trial  {}\n",
                     is_due ? "with the next message" : TimeText(one.next_trial()));
     }
-    out << format("  {:<12}{}\n", one.kind() == "node_rebuild" ? "to watch it" : "to end it",
+    out << format("  {:<12}{}\n",
+                  one.command() == "holdfast overview" ? "to watch it" : "to end it",
                   Shown(one.command(), kActionTextMax));
   }
 }

@@ -1,4 +1,5 @@
 // `holdfast node rebuild`: has a node replace its store with a copy from the other nodes.
+// `holdfast node delete-store`: deletes a store that a rebuild has kept.
 #include <CLI/CLI.hpp>
 #include <memory>
 
@@ -7,6 +8,27 @@
 #include "proto/maintenance.grpc.pb.h"
 
 namespace holdfast::cli {
+namespace {
+
+void AddDeleteStore(CLI::App& node, Session& session) {
+  CLI::App* const verb =
+      node.add_subcommand("delete-store", "Delete an old store that a rebuild has kept");
+  const auto request = std::make_shared<admin::NodeDeleteStoreRequest>();
+  verb->add_option("NAME", *request->mutable_name(), "as in the problem old_store")->required();
+  verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
+  verb->footer(
+      "This cannot be undone. First import the mail that `holdfast overview` names\n"
+      "(docs/runbooks/lost-node.md).\n"
+      "Examples:\n"
+      "  holdfast node delete-store kept-before-rebuild-1 --reason 'its mail is imported'");
+  session.OnOneNode(verb, [&session, request] {
+    if (!session.options().timeout_is_given) session.AllowSeconds(120);
+    session.Show(&admin::Maintenance::Stub::NodeDeleteStore, *request,
+                 [&session](const auto&) { session.out() << "the old store is deleted\n"; });
+  });
+}
+
+}  // namespace
 
 void AddRebuild(CLI::App& node, Session& session) {
   CLI::App* const rebuild =
@@ -32,6 +54,7 @@ void AddRebuild(CLI::App& node, Session& session) {
                        "node shows the progress\n";
     });
   });
+  AddDeleteStore(node, session);
 }
 
 }  // namespace holdfast::cli

@@ -49,8 +49,10 @@ struct RawStore::Version {
   RawRecord::Kind kind;
 };
 
-absl::StatusOr<std::unique_ptr<RawStore>> RawStore::Open(const std::string& directory) {
+absl::StatusOr<std::unique_ptr<RawStore>> RawStore::Open(const std::string& directory,
+                                                         const RawScope& scope) {
   std::unique_ptr<RawStore> store(new RawStore);
+  store->scope_ = scope;
   HOLDFAST_RETURN_IF_ERROR(store->Lock(directory));
   constexpr std::string_view kManifest = "MANIFEST-";
   std::map<uint64_t, RawFile> manifests;
@@ -128,9 +130,8 @@ void RawStore::Scan(const RawFile* manifest_file) {
   for (auto& [number, file] : files_) {
     const RawVisitor add = [this, in = number](const RawRecord& record) { Add(in, record); };
     const bool is_listed = manifest.tables.contains(number);
-    if (file.path.ends_with(".blob")) {
-      ScanBlobFile(file, add);
-    } else if (file.path.ends_with(".log")) {
+    if (file.path.ends_with(".blob")) continue;
+    if (file.path.ends_with(".log")) {
       has_log = true;
       if (number < manifest.first_log) continue;
       Report(file.path, file.CauseOf(ScanWriteAheadLog(file, &next_sequence, add)));
@@ -141,6 +142,11 @@ void RawStore::Scan(const RawFile* manifest_file) {
     }
   }
   if (!has_log) Report("write-ahead log", missing);
+  if (scope_.only_logs || (scope_.only_group && damage_.empty())) return;
+  for (auto& [number, file] : files_) {
+    if (file.path.ends_with(".blob"))
+      ScanBlobFile(file, [this, in = number](const RawRecord& record) { Add(in, record); });
+  }
 }
 
 // The form of a key identifies its column family.
@@ -154,7 +160,8 @@ void RawStore::Add(uint64_t file, const RawRecord& record) {
   uint64_t generation = 0;
   const bool is_body = ParseBodyOfAnyReplica(record.key, key);
   // Bodies and log headers have checksums of their own.
-  if (!is_body && !ParseLogKey(record.key, key.group, key.index)) {
+  const bool is_entry = !is_body && ParseLogKey(record.key, key.group, key.index);
+  if (!is_body && !is_entry) {
     if (!is_verified) return;
     if (!ParseStateKey(record.key, key.group, generation)) {
       Sequenced& known = meta_[std::string(record.key)];
@@ -162,6 +169,9 @@ void RawStore::Add(uint64_t file, const RawRecord& record) {
       return;
     }
   }
+  if (key.group != scope_.only_group.value_or(key.group)) return;
+  std::string& packed = versions_[key.group];
+  if (scope_.only_logs && !is_entry) return;
   const Version version{record.sequence,
                         record.blob_file != 0 ? record.blob_file : file,
                         record.offset,
@@ -169,7 +179,6 @@ void RawStore::Add(uint64_t file, const RawRecord& record) {
                         is_body ? 0 : Crc32c(record.value),
                         static_cast<uint32_t>(record.key.size()),
                         record.kind};
-  std::string& packed = versions_[key.group];
   packed.append(reinterpret_cast<const char*>(&version), sizeof(version)).append(record.key);
 }
 

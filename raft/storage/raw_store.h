@@ -44,11 +44,19 @@ struct RawReplica {
   std::map<BodyKey, RawBody> bodies;
 };
 
+// A part of a store, which takes less time and memory to read. Blob files are then searched only if
+// a table is damaged.
+struct RawScope {
+  bool only_logs = false;  // No rows and no bodies.
+  std::optional<GroupId> only_group = {};
+};
+
 class RawStore {
  public:
   // kNotFound: the directory has no files of a store. kFailedPrecondition: a node uses it, or it
   // cannot be listed. kUnimplemented: it has another format.
-  static absl::StatusOr<std::unique_ptr<RawStore>> Open(const std::string& directory);
+  static absl::StatusOr<std::unique_ptr<RawStore>> Open(const std::string& directory,
+                                                        const RawScope& scope = {});
   ~RawStore();
   RawStore(const RawStore&) = delete;
   RawStore& operator=(const RawStore&) = delete;
@@ -79,6 +87,7 @@ class RawStore {
   // Also collects the copies of the group's bodies.
   std::map<std::string_view, Version> NewestVersions(GroupId group, RawReplica* replica) const;
 
+  RawScope scope_;
   int lock_ = -1;
   StoreIdentity identity_;
   std::vector<std::string> damage_;

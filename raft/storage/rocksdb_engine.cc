@@ -9,6 +9,8 @@
 #include <rocksdb/table.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <limits>
 #include <mutex>
 #include <optional>
@@ -233,7 +235,9 @@ absl::Status CheckIdentityKept(Engine& engine) {
 
 absl::Status OpenFailure(const rocksdb::Status& status, const std::string& directory) {
   // RocksDB has no code of its own for its lock file ("While lock file: .../LOCK: ...").
-  if (status.IsIOError() && status.ToString().find("/LOCK") != std::string::npos) {
+  const std::string text = status.ToString();
+  if (status.IsIOError() && text.find("/LOCK") != std::string::npos &&
+      (text.ends_with(std::strerror(EAGAIN)) || text.find("current process") != text.npos)) {
     return MakeStatus(absl::StatusCode::kFailedPrecondition,
                       "the store {} is in use by another holdfastd ({})", directory,
                       status.ToString());
@@ -242,6 +246,19 @@ absl::Status OpenFailure(const rocksdb::Status& status, const std::string& direc
 }
 
 }  // namespace
+
+bool ReportsSystemError(std::string_view failure) {
+  for (int error = 1; error <= EHWPOISON; ++error) {
+    // The text of EINVAL is also the name of a status code of RocksDB.
+    if (error == ENOENT || error == EINVAL) continue;
+    if (failure.find(holdfast::format(": {}", std::strerror(error))) != failure.npos) return true;
+  }
+  return false;
+}
+
+bool ReportsDamage(std::string_view failure) {
+  return failure.find("Corruption") != failure.npos && !ReportsSystemError(failure);
+}
 
 void FailureLatch::Fail(const std::string& what) {
   MutexLock lock(mutex_);
@@ -307,8 +324,14 @@ absl::Status Engine::FlushAll() {
   return FromRocksDb(db->Flush(options, {body, log, state, meta}), "writing the memtables");
 }
 
+absl::Status Engine::WriteWitness(uint64_t durable_write, SyncMeter* syncs) const {
+  return raft::WriteWitness(*watched_env, directory, durable_write, syncs);
+}
+
 absl::Status Engine::CheckRead(const rocksdb::Status& status, std::string_view what) const {
-  if (status.IsCorruption()) {
+  // A lack of file descriptors says nothing about the storage.
+  if (status.IsCorruption() ||
+      (status.IsIOError() && status.ToString().find(std::strerror(EMFILE)) == std::string::npos)) {
     latch->Fail(WithDamagedTables(
         *env, directory, holdfast::format("the store failed: {}: {}", what, status.ToString())));
   }
@@ -351,9 +374,17 @@ absl::StatusOr<bool> EngineExists(const StoreOptions& options) {
   rocksdb::Status status = env->FileExists(options.directory + "/CURRENT");
   // The witness is created later, so it shows that CURRENT was lost.
   if (status.IsNotFound()) status = env->FileExists(options.directory + "/witness");
-  if (status.IsNotFound()) return false;
-  HOLDFAST_RETURN_IF_ERROR(FromRocksDb(status, options.directory));
-  return true;
+  if (!status.IsNotFound()) {
+    HOLDFAST_RETURN_IF_ERROR(FromRocksDb(status, options.directory));
+    return true;
+  }
+  // A new database would delete the tables of a store that has lost both files.
+  std::vector<std::string> names;
+  status = env->GetChildren(options.directory, &names);
+  if (!status.IsNotFound()) HOLDFAST_RETURN_IF_ERROR(FromRocksDb(status, options.directory));
+  return std::ranges::any_of(names, [](const std::string& name) {
+    return name.ends_with(".sst") || name.ends_with(".blob");
+  });
 }
 
 absl::StatusOr<std::shared_ptr<Engine>> OpenEngine(const StoreOptions& options, bool create) {
@@ -361,10 +392,12 @@ absl::StatusOr<std::shared_ptr<Engine>> OpenEngine(const StoreOptions& options, 
   engine->latch = std::make_shared<FailureLatch>(options.fatal);
   engine->env = options.env != nullptr ? options.env : rocksdb::Env::Default();
   engine->directory = options.directory;
-  engine->watched_env = WatchFiles(
-      engine->env, [latch = engine->latch, opened = engine->opened](const std::string& what) {
-        if (opened->load(std::memory_order_acquire)) latch->Fail("the store failed: " + what);
-      });
+  engine->watched_env =
+      WatchFiles(engine->env, options.directory,
+                 [latch = engine->latch, opened = engine->opened](const std::string& what) {
+                   if (opened->load(std::memory_order_acquire))
+                     latch->Fail("the store failed: " + what);
+                 });
   engine->statistics = rocksdb::CreateDBStatistics();
   // Tickers are all that is read.
   engine->statistics->set_stats_level(rocksdb::StatsLevel::kExceptHistogramOrTimers);

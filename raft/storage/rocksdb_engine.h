@@ -21,6 +21,7 @@
 #include "raft/storage/flush_ledger.h"
 #include "raft/storage/rocksdb_store.h"
 #include "raft/storage/state_batch.h"
+#include "raft/storage/sync_meter.h"
 
 namespace holdfast::raft {
 
@@ -79,6 +80,8 @@ struct Engine {
   // Writes all memtables, after which the write-ahead log so far is deleted. kResourceExhausted:
   // they may not fit, and nothing was done.
   absl::Status FlushAll();
+  // See witness.h.
+  absl::Status WriteWitness(uint64_t durable_write, SyncMeter* syncs) const;
   // Translates the status of a read of rows or log headers. Fails the latch if they are damaged.
   absl::Status CheckRead(const rocksdb::Status& status, std::string_view what) const;
   // Everything written before is on disk when this returns OK. Fails the latch when it fails.

@@ -557,7 +557,7 @@ absl::StatusOr<bool> RocksDbStore::CollectGarbage(GroupId group,
 
 absl::Status RocksDbStore::WriteWitnessNow() {
   const absl::Duration began = clock_.SinceBoot();
-  absl::Status status = WriteWitness(*engine_->env, options_.directory, durable_write_, &syncs_);
+  absl::Status status = engine_->WriteWitness(durable_write_, &syncs_);
   if (!status.ok()) {
     engine_->latch->Fail(
         holdfast::format("the store {} failed: {}", options_.directory, holdfast::Message(status)));
@@ -690,11 +690,11 @@ absl::StatusOr<std::unique_ptr<Store>> OpenStore(const StoreOptions& options) {
   const absl::Status status = engine.ok() ? store->Load() : engine.status();
   if (status.ok()) return std::unique_ptr<Store>(std::move(store));
   const std::string failure(holdfast::Message(status));
+  if (absl::IsDataLoss(status) && ReportsSystemError(failure))
+    return absl::UnavailableError(failure);
   if (!ReportsDamage(failure)) return status;
   rocksdb::Env* env = options.env != nullptr ? options.env : rocksdb::Env::Default();
   return absl::DataLossError(WithDamagedTables(*env, options.directory, failure));
 }
-
-bool ReportsDamage(std::string_view failure) { return failure.find("Corruption") != failure.npos; }
 
 }  // namespace holdfast::raft

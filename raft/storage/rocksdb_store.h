@@ -63,7 +63,7 @@ struct StoreOptions {
   absl::Duration witness_interval = absl::Seconds(1);
 
   // Called once, with words for people, at the first failed write, sync or flush or the first read
-  // of a damaged table, and whether it failed for want of space. Must not return in production;
+  // of a damaged or unreadable table, and whether space was short. Must not return in production;
   // empty means DieOfEnvironment(). Called on any thread. Other writers wait for it, so it must not
   // use the store.
   std::function<void(const std::string&, bool no_space)> fatal;
@@ -101,5 +101,8 @@ absl::StatusOr<std::unique_ptr<Store>> OpenStore(const StoreOptions& options);
 
 // Whether a text that StoreOptions::fatal was given is about a damaged file, which it then names.
 bool ReportsDamage(std::string_view failure);
+// Whether it quotes an error of the system other than a missing file. RocksDB passes on no errno,
+// and reports some failed reads as corruption. Such a failure is no damage, because it may end.
+bool ReportsSystemError(std::string_view failure);
 
 }  // namespace holdfast::raft

@@ -1,9 +1,12 @@
 #include "raft/storage/watched_files.h"
 
 #include <rocksdb/file_system.h>
+#include <sys/stat.h>
 
+#include <optional>
 #include <utility>
 
+#include "base/mutex.h"
 #include "base/status.h"
 
 namespace holdfast::raft {
@@ -73,44 +76,75 @@ class WatchedFile final : public rocksdb::FSWritableFileOwnerWrapper {
 
 class WatchedFiles final : public rocksdb::FileSystemWrapper {
  public:
-  WatchedFiles(const std::shared_ptr<rocksdb::FileSystem>& base, Failed failed)
-      : FileSystemWrapper(base), failed_(std::make_shared<const Failed>(std::move(failed))) {}
+  WatchedFiles(const std::shared_ptr<rocksdb::FileSystem>& base, std::string directory,
+               Failed failed)
+      : FileSystemWrapper(base),
+        directory_(std::move(directory)),
+        failed_(std::make_shared<const Failed>(std::move(failed))) {}
 
   const char* Name() const override { return "WatchedFiles"; }
 
   rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
                                     std::unique_ptr<rocksdb::FSWritableFile>* out,
                                     rocksdb::IODebugContext* debug) override {
+    if (IsReplaced()) return Refuse();
     return Watch(target()->NewWritableFile(name, options, out, debug), name, out);
   }
   rocksdb::IOStatus ReopenWritableFile(const std::string& name, const rocksdb::FileOptions& options,
                                        std::unique_ptr<rocksdb::FSWritableFile>* out,
                                        rocksdb::IODebugContext* debug) override {
+    if (IsReplaced()) return Refuse();
     return Watch(target()->ReopenWritableFile(name, options, out, debug), name, out);
   }
   rocksdb::IOStatus ReuseWritableFile(const std::string& name, const std::string& old_name,
                                       const rocksdb::FileOptions& options,
                                       std::unique_ptr<rocksdb::FSWritableFile>* out,
                                       rocksdb::IODebugContext* debug) override {
+    if (IsReplaced()) return Refuse();
     return Watch(target()->ReuseWritableFile(name, old_name, options, out, debug), name, out);
+  }
+  rocksdb::IOStatus RenameFile(const std::string& from, const std::string& to,
+                               const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* debug) override {
+    return IsReplaced() ? Refuse() : target()->RenameFile(from, to, options, debug);
+  }
+  rocksdb::IOStatus DeleteFile(const std::string& name, const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* debug) override {
+    return IsReplaced() ? Refuse() : target()->DeleteFile(name, options, debug);
   }
 
  private:
+  bool IsReplaced() {
+    struct stat now {};
+    if (stat(directory_.c_str(), &now) != 0) return false;  // The operation reports this error.
+    const std::pair inode(now.st_dev, now.st_ino);
+    const MutexLock lock(mutex_);
+    if (!first_inode_) first_inode_ = inode;
+    return inode != *first_inode_;
+  }
+  rocksdb::IOStatus Refuse() const {
+    const std::string text = format("{} was replaced, or a disk was mounted over it", directory_);
+    (*failed_)(text);
+    return rocksdb::IOStatus::IOError(text);
+  }
   rocksdb::IOStatus Watch(rocksdb::IOStatus status, const std::string& name,
                           std::unique_ptr<rocksdb::FSWritableFile>* out) {
     if (status.ok()) *out = std::make_unique<WatchedFile>(std::move(*out), name, failed_);
     return status;
   }
 
+  const std::string directory_;
   const std::shared_ptr<const Failed> failed_;
+  Mutex mutex_;
+  std::optional<std::pair<dev_t, ino_t>> first_inode_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace
 
-std::unique_ptr<rocksdb::Env> WatchFiles(rocksdb::Env* base,
+std::unique_ptr<rocksdb::Env> WatchFiles(rocksdb::Env* base, std::string directory,
                                          std::function<void(const std::string&)> failed) {
-  return rocksdb::NewCompositeEnv(
-      std::make_shared<WatchedFiles>(base->GetFileSystem(), std::move(failed)));
+  return rocksdb::NewCompositeEnv(std::make_shared<WatchedFiles>(
+      base->GetFileSystem(), std::move(directory), std::move(failed)));
 }
 
 }  // namespace holdfast::raft

@@ -26,6 +26,11 @@ constexpr ProblemTraits kProblemKinds[] = {
      ProblemTarget::NODE, "", "The node does not reach some next hops that other nodes reach", ""},
     {Problem::kStoreDamage, "store_damage", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "A scrub has found damage that is not repaired", ""},
+    {Problem::kOldStore, "old_store", ProblemTraits::kOwnNode, admin::ATTENTION,
+     ProblemTarget::NODE, "",
+     "The node has kept its store from before a rebuild, which may have the only copy of some mail",
+     "Run the command on that node. This problem ends when `node delete-store` has deleted the "
+     "store (docs/runbooks/lost-node.md#an-old-store-is-kept)."},
     {Problem::kDuplicateNode, "duplicate_node", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "Two processes have the same node ID", ""},
     {Problem::kClockJump, "clock_jump", ProblemTraits::kOwnNode, admin::ATTENTION,
@@ -59,7 +64,7 @@ constexpr ProblemTraits kProblemKinds[] = {
      "Check that the node is running and reachable."},
     {Problem::kStoreUnusable, "store_unusable", ProblemTraits::kNodes, admin::ATTENTION,
      ProblemTarget::NODE, "",
-     "The node is out, because its store is damaged, missing or out of date, and is not rebuilt",
+     "The node is out, because its storage fails, or its store is damaged, missing or out of date",
      "See docs/runbooks/lost-node.md. `node rebuild` runs on that node, `cluster replace` on "
      "another."},
     {Problem::kRebuilding, "rebuilding", ProblemTraits::kNodes, admin::ATTENTION,
@@ -103,6 +108,8 @@ constexpr ProblemTraits kProblemKinds[] = {
      ProblemTarget::CLUSTER, "cluster", "Queue groups have no leader",
      "Check that the nodes can reach each other, and that one of them is neither drained nor "
      "store-only."},
+    {Problem::kNoQuorum, "no_quorum", ProblemTraits::kNodes, admin::TROUBLE, ProblemTarget::CLUSTER,
+     "cluster", "Too few nodes vote; the text names them, and the runbook that applies", ""},
     {Problem::kDestinationDelays, "destination_delays", ProblemTraits::kMail, admin::ATTENTION,
      ProblemTarget::DESTINATION, "", "Mail for a destination is stuck or slow", ""},
     {Problem::kDestinationRefuses, "destination_refuses", ProblemTraits::kMail, admin::ATTENTION,

@@ -81,6 +81,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
   HOLDFAST_ADMIN_METHOD(NodeRestart, Restart);
   HOLDFAST_ADMIN_METHOD(NodeMaintain, Maintain);
   HOLDFAST_ADMIN_METHOD(NodeRebuild, Rebuild);
+  HOLDFAST_ADMIN_METHOD(NodeDeleteStore, DeleteKeptStore);
   HOLDFAST_ADMIN_METHOD(NodeFiles, ReadFiles);
   HOLDFAST_ADMIN_METHOD(ScrubStart, StartScrub);
   HOLDFAST_ADMIN_METHOD(ScrubStatus, ShowScrub);
@@ -220,12 +221,13 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
         "; allow more time with --deadline");
   }
 
-  absl::Status Audit(const AdminCall& call) {
+  absl::Status Audit(const AdminCall& call, std::string_view detail = "") {
     if (!parts_.level.Has(Feature::kAuditNotes)) return absl::OkStatus();
-    return WriteAudit(parts_.groups, parts_.clock,
-                      {call.Audited(), call.action, call.reason,
-                       format("node {}", parts_.settings.node_id.value()), parts_.clock.Now()},
-                      call.deadline);
+    return WriteAudit(
+        parts_.groups, parts_.clock,
+        {call.Audited(), call.action, call.reason,
+         format("node {}{}", parts_.settings.node_id.value(), detail), parts_.clock.Now()},
+        call.deadline);
   }
 
   absl::Status Restart(const AdminCall& call, const admin::NodeRestartRequest& request,
@@ -386,6 +388,23 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     request.set_again(asked.again());
     request.set_discard(asked.discard());
     return LeaveForRebuild(call, request);
+  }
+
+  absl::Status DeleteKeptStore(const AdminCall& call, const admin::NodeDeleteStoreRequest& asked,
+                               admin::NodeDeleteStoreResponse*) {
+    std::string names;
+    for (const std::string& path : KeptStores(parts_.settings.data_dir)) {
+      const std::string name = std::filesystem::path(path).filename();
+      names += format("{}{}", names.empty() ? "" : ", ", name);
+      if (name != asked.name()) continue;
+      HOLDFAST_RETURN_IF_ERROR(Audit(call, ": " + name));
+      HOLDFAST_RETURN_IF_ERROR(DeleteStore(path));
+      if (KeptStores(parts_.settings.data_dir).empty())
+        parts_.health.Report({Problem::kOldStore, "", ""});
+      return absl::OkStatus();
+    }
+    return MakeStatus(absl::StatusCode::kNotFound, "node {} has no such old store; it has {}",
+                      parts_.self.value(), names.empty() ? "none" : names);
   }
 
   // It cannot apply the end of the mail that fills its disk, because live bodies come first in the

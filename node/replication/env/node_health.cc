@@ -134,7 +134,7 @@ absl::Status NodeHealth::MayAccept(uint64_t message_bytes) const {
     return absl::UnavailableError("This node was removed from the cluster. Stop it.");
   }
   if (no_space_.load(std::memory_order_relaxed)) {
-    return absl::ResourceExhaustedError("insufficient storage: the disk is full");
+    return absl::ResourceExhaustedError("insufficient storage: the disk is full or out of inodes");
   }
   if (starting_.load(std::memory_order_relaxed)) {
     MutexLock lock(mutex_);

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "base/crc32c.h"
 #include "base/text.h"
 
 namespace holdfast::node {
@@ -21,6 +22,18 @@ std::string NodesText(const std::vector<NodeId>& nodes) {
   std::string text;
   for (const NodeId node : nodes) text += format("{}{}", text.empty() ? "" : ", ", node.value());
   return text;
+}
+
+// The tokens are random, so a checksum of each quarter of them is random too.
+std::string IncarnationOf(const std::map<NodeId, std::string>& tokens) {
+  constexpr size_t kQuarter = kTokenDigits / 4;
+  std::string incarnation;
+  for (size_t at = 0; at < kTokenDigits; at += kQuarter) {
+    uint32_t sum = 0;
+    for (const auto& [node, token] : tokens) sum = Crc32c(token.substr(at, kQuarter), sum);
+    incarnation += format("{:08x}", sum);
+  }
+  return incarnation;
 }
 
 absl::Status Refuse(std::string text) { return absl::FailedPreconditionError(text); }
@@ -90,6 +103,7 @@ Forming::Forming(NodeId self, std::vector<NodeId> nodes, uint32_t queue_groups,
 void Forming::StartRound() {
   if (formed_) return;
   tokens_.clear();
+  settled_.reset();
   tokens_[self_] = token_;
 }
 
@@ -97,6 +111,7 @@ peer_call::Forming Forming::Say() const {
   peer_call::Forming said;
   said.set_token(token_);
   said.set_formed(formed_);
+  said.set_incarnation(formed_ ? incarnation_ : "");
   said.set_queue_groups(queue_groups_);
   for (const NodeId node : nodes_) said.add_nodes(node.value());
   if (!formed_) return said;
@@ -114,6 +129,8 @@ absl::Status Forming::OnSaid(NodeId peer, const peer_call::Forming& said) {
         format("node {} connected, but is not among this node's peers ({}): the node files differ",
                peer.value(), NodesText(nodes_)));
   }
+  if (!IsToken(said.token()) || (!said.incarnation().empty() && !IsToken(said.incarnation())))
+    return absl::InvalidArgumentError("a malformed forming token");
   std::vector<NodeId> nodes;
   for (const uint64_t node : said.nodes()) nodes.emplace_back(node);
   if (said.formed()) {
@@ -121,7 +138,7 @@ absl::Status Forming::OnSaid(NodeId peer, const peer_call::Forming& said) {
     for (const peer_call::FormingToken& one : said.tokens()) {
       if (one.node_id() != self_.value()) continue;
       if (one.token() == token_) {
-        tokens_[peer] = said.token();
+        Accept(peer, said);
         return absl::OkStatus();
       }
     }
@@ -136,9 +153,16 @@ absl::Status Forming::OnSaid(NodeId peer, const peer_call::Forming& said) {
         "all initial nodes of the cluster the same peers",
         peer.value(), NodesText(nodes), said.queue_groups(), NodesText(nodes_), queue_groups_));
   }
-  if (!IsToken(said.token())) return absl::InvalidArgumentError("a malformed forming token");
-  tokens_[peer] = said.token();
+  Accept(peer, said);
   return absl::OkStatus();
+}
+
+void Forming::Accept(NodeId peer, const peer_call::Forming& said) {
+  tokens_[peer] = said.token();
+  // An older build takes the empty incarnation.
+  if (said.formed() || !said.has_incarnation())
+    settled_ = std::max(settled_.value_or(""), said.incarnation());
+  if (!formed_ && complete()) incarnation_ = settled_.value_or(IncarnationOf(tokens_));
 }
 
 std::vector<NodeId> Forming::Missing() const {

@@ -6,6 +6,9 @@
 // that was lost after the cluster began, other lists, another number of groups) is refused: a node
 // that comes back without its disk must not vote as if it had never been there.
 //
+// The tokens also give the cluster its incarnation, so that it differs from any other cluster that
+// the same machines form with other directories.
+//
 // The core decides; peer_room.h asks the peers.
 // Threads: thread-compatible. No I/O.
 #pragma once
@@ -27,8 +30,9 @@ struct FormingRecord {
   std::string token;                     // 32 hexadecimal digits.
   std::map<NodeId, std::string> tokens;  // Of all first nodes, once it is known. With ours.
   bool formed = false;                   // The store was made: without it this life is over.
-  // 32 hexadecimal digits, drawn when the cluster was recovered from the loss of a majority; empty:
-  // never. Nodes of different incarnations refuse each other.
+  // 32 hexadecimal digits, chosen when the cluster forms or is recovered from a loss of quorum.
+  // Empty if it began as a single node, or with a node of 0.5.0 or earlier. Nodes of different
+  // incarnations refuse each other.
   std::string incarnation{};
   uint64_t rebuild_count = 0;  // As in the node's row when this store was created.
 
@@ -64,12 +68,16 @@ class Forming {
   bool formed() const { return formed_; }
 
  private:
+  // Notes the answer of a peer with which this node can form the cluster.
+  void Accept(NodeId peer, const peer_call::Forming& said);
+
   const NodeId self_;
   const std::vector<NodeId> nodes_;
   const uint32_t queue_groups_;
   const std::string token_;
   std::map<NodeId, std::string> tokens_;
   std::string incarnation_;
+  std::optional<std::string> settled_;  // The incarnation, if an answer of this round decides it.
   bool formed_;
   const uint64_t rebuild_count_;
 };

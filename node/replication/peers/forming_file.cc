@@ -1,5 +1,7 @@
 #include "node/replication/peers/forming_file.h"
 
+#include <sys/stat.h>
+
 #include <utility>
 
 #include "base/random.h"
@@ -7,6 +9,18 @@
 #include "node/config/small_file.h"
 
 namespace holdfast::node {
+namespace {
+
+absl::StatusOr<std::optional<FormingRecord>> FormingRecordIn(const std::string& directory) {
+  const std::string path = FormingFile(directory);
+  HOLDFAST_ASSIGN_OR_RETURN(const std::optional<std::string> text, ReadSmallFile(path));
+  if (!text) return std::optional<FormingRecord>();
+  absl::StatusOr<FormingRecord> record = FormingRecord::FromText(*text);
+  if (!record.ok()) return Annotate(record.status(), path);
+  return std::optional<FormingRecord>(*std::move(record));
+}
+
+}  // namespace
 
 std::string FormingFile(const std::string& data_dir) { return data_dir + "/forming"; }
 
@@ -16,12 +30,34 @@ std::string NewFormingToken() {
 }
 
 absl::StatusOr<std::optional<FormingRecord>> ReadFormingRecord(const std::string& data_dir) {
-  const std::string path = FormingFile(data_dir);
-  HOLDFAST_ASSIGN_OR_RETURN(const std::optional<std::string> text, ReadSmallFile(path));
-  if (!text) return std::optional<FormingRecord>();
-  absl::StatusOr<FormingRecord> record = FormingRecord::FromText(*text);
-  if (!record.ok()) return Annotate(record.status(), path);
-  return std::optional<FormingRecord>(*std::move(record));
+  auto record = FormingRecordIn(data_dir);
+  if (absl::IsUnavailable(record.status())) return record;
+  auto copy = FormingRecordIn(data_dir + "/store");
+  if (absl::IsUnavailable(copy.status())) return copy;
+  if (!copy.value_or(std::nullopt)) return record;
+  // A recovery changes only the incarnation, and a rebuild only the token.
+  const bool describes_store =
+      record.value_or(std::nullopt) &&
+      ((*record)->token == (*copy)->token || (*record)->incarnation == (*copy)->incarnation);
+  return describes_store ? record : copy;
+}
+
+peer_call::StoreOrigin OriginOfStore(const std::string& data_dir, const FormingRecord& record) {
+  peer_call::StoreOrigin origin;
+  if (record.tokens.size() > 1) {
+    for (const auto& [node, token] : record.tokens) origin.add_first_tokens(token);
+  }
+  if (struct stat file{}; stat(FormingFile(data_dir).c_str(), &file) == 0)
+    origin.set_created_us(file.st_mtime * int64_t{1'000'000});
+  return origin;
+}
+
+absl::Status SaveFormedRecord(const std::string& data_dir, const FormingRecord& record) {
+  for (const std::string& directory : {data_dir + "/store", data_dir}) {
+    if (ReadSmallFile(FormingFile(directory)).value_or(std::nullopt) != record.ToText())
+      HOLDFAST_RETURN_IF_ERROR(WriteFormingRecord(directory, record));
+  }
+  return absl::OkStatus();
 }
 
 absl::Status WriteFormingRecord(const std::string& data_dir, const FormingRecord& record) {

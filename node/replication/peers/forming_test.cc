@@ -44,6 +44,31 @@ TEST(FormingTest, ADirectoryThatWasLostDoesNotComeBackAsIfItHadNeverBeenThere) {
   EXPECT_NE(Message(refused).find("than this empty one"), std::string_view::npos);
 }
 
+std::string IncarnationAfter(Forming node, const std::map<uint64_t, peer_call::Forming>& answers) {
+  for (const auto& [peer, said] : answers) EXPECT_TRUE(node.OnSaid(NodeId{peer}, said).ok());
+  return node.record().incarnation;
+}
+
+TEST(FormingTest, EachFormationHasItsOwnIncarnation) {
+  const peer_call::Forming two = Node(2, 'b').Say();
+  const std::string first = IncarnationAfter(Node(1, 'a'), {{2, two}, {3, Node(3, 'c').Say()}});
+  EXPECT_EQ(first.size(), 32u);
+  EXPECT_EQ(IncarnationAfter(Node(3, 'c'), {{1, Node(1, 'a').Say()}, {2, two}}), first);
+  EXPECT_NE(IncarnationAfter(Node(3, 'd'), {{1, Node(1, 'a').Say()}, {2, two}}), first);
+}
+
+TEST(FormingTest, AnOlderBuildOrAFormedPeerDecidesTheIncarnation) {
+  peer_call::Forming older = Node(2, 'b').Say();
+  older.clear_incarnation();
+  EXPECT_EQ(IncarnationAfter(Node(1, 'a'), {{2, older}, {3, Node(3, 'c').Say()}}), "");
+  for (const std::string& incarnation : {std::string(), Token('e')}) {
+    const Forming first(NodeId{1}, kNodes, kGroups,
+                        {Token('a'), {{NodeId{3}, Token('c')}}, true, incarnation}, true);
+    EXPECT_EQ(IncarnationAfter(Node(3, 'c'), {{1, first.Say()}, {2, Node(2, 'b').Say()}}),
+              incarnation);
+  }
+}
+
 TEST(FormingTest, OtherListsAreRefused) {
   Forming one = Node(1, 'a');
   EXPECT_EQ(one.OnSaid(NodeId{2}, Node(2, 'b', false, {NodeId{1}, NodeId{2}}).Say()).code(),

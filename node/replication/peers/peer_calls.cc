@@ -64,6 +64,10 @@ absl::Status CheckJoin(const peer_call::Join& join) {
   return fits ? absl::OkStatus() : Malformed("join");
 }
 
+absl::Status CheckJoinRequest(const peer_call::Join& join) {
+  return join.token().size() == 32 ? CheckJoin(join) : Malformed("join");
+}
+
 absl::Status CheckRebuild(const peer_call::Rebuild& rebuild) {
   const bool fits = rebuild.token().size() == 32 && rebuild.ByteSizeLong() <= kAbsenceBytesMax;
   return fits ? absl::OkStatus() : Malformed("rebuild");
@@ -177,8 +181,7 @@ absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
       HOLDFAST_RETURN_IF_ERROR(CheckRebuild(request.rebuild()));
       return request;
     case peer_call::Request::kJoin:
-      if (request.join().token().size() != 32) return Malformed("join");
-      HOLDFAST_RETURN_IF_ERROR(CheckJoin(request.join()));
+      HOLDFAST_RETURN_IF_ERROR(CheckJoinRequest(request.join()));
       return request;
     case peer_call::Request::kShares:
       HOLDFAST_RETURN_IF_ERROR(CheckShares(request.shares()));
@@ -186,6 +189,7 @@ absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
     case peer_call::Request::kDidYouSee:
       HOLDFAST_RETURN_IF_ERROR(CheckDidYouSee(request.did_you_see()));
       return request;
+    case peer_call::Request::kCompareLog:
     case peer_call::Request::kHandOver:
     case peer_call::Request::kReadPoint:
     case peer_call::Request::kTunnel:
@@ -237,6 +241,7 @@ absl::StatusOr<peer_call::Answer> DecodeAnswer(std::string_view bytes) {
     case peer_call::Answer::kForming:
       HOLDFAST_RETURN_IF_ERROR(CheckForming(answer.forming()));
       return answer;
+    case peer_call::Answer::kCompareLog:
     case peer_call::Answer::kRebuild:
     case peer_call::Answer::kHandOver:
       return answer;
@@ -301,7 +306,9 @@ std::string EncodeHello(peer_call::Hello hello) {
 absl::StatusOr<peer_call::Hello> DecodeHello(std::string_view bytes) {
   peer_call::Hello hello;
   HOLDFAST_RETURN_IF_ERROR(Parse(bytes, "hello", &hello));
-  if (hello.acknowledged_size() > kGroupsPerHelloMax) return Malformed("hello");
+  if (hello.acknowledged_size() > kGroupsPerHelloMax ||
+      hello.store().first_tokens_size() > raft::kClusterNodesMax)
+    return Malformed("hello");
   return hello;
 }
 

@@ -32,6 +32,7 @@ inline constexpr int kUpdatesPerCallMax = 1000;  // Of QuotaGossip, each kind.
 inline constexpr int kBodiesPerProposalMax = 64;
 inline constexpr size_t kBeatTextBytesMax = 512;
 inline constexpr size_t kAbsenceBytesMax = 4096;
+inline constexpr int kComparedEntriesMax = 512;
 inline constexpr int kFingerprintsPerQuestionMax = 256;
 // About half a megabyte.
 inline constexpr int kSeenPerAnswerMax = 16'384;

@@ -4,17 +4,10 @@
 #include <array>
 #include <utility>
 
+#include "node/replication/peers/formation_check.h"
+
 namespace holdfast::node {
 namespace {
-
-// Told by a peer, so it may be anything.
-std::string IncarnationText(std::string_view incarnation) {
-  if (incarnation.empty()) return "0 (the first)";
-  return incarnation.size() == 32 &&
-                 incarnation.find_first_not_of("0123456789abcdef") == std::string_view::npos
-             ? std::string(incarnation.substr(0, 8))
-             : "(unreadable)";
-}
 
 std::string Milliseconds(uint64_t microseconds) { return format("{} ms", microseconds / 1000); }
 
@@ -53,6 +46,16 @@ void PeerGate::SetLife(bool begun, std::string incarnation, uint64_t rebuild_cou
   begun_ = begun;
   incarnation_ = std::move(incarnation);
   own_count_.actual = rebuild_count;
+}
+
+void PeerGate::SetStore(const peer_call::StoreOrigin& store) {
+  MutexLock lock(mutex_);
+  store_ = store;
+}
+
+void PeerGate::SetStoredMessages(uint64_t messages) {
+  MutexLock lock(mutex_);
+  if (store_) store_->set_messages(messages);
 }
 
 void PeerGate::SetRebuildCounts(const std::map<NodeId, uint64_t>& counts, NodeId self) {
@@ -131,6 +134,7 @@ std::string PeerGate::Hello(NodeId peer) {
   hello.set_unverified(!store_checked_ || duplicate_);
   hello.set_begun(begun_);
   hello.set_incarnation(incarnation_);
+  if (store_) *hello.mutable_store() = *store_;
   hello.set_rebuild_count(own_count_.actual);
   hello.set_receiver_rebuild_count(counts_[peer].required);
   return EncodeHello(std::move(hello));
@@ -242,17 +246,7 @@ absl::Status PeerGate::CheckHello(NodeId peer, const peer_call::Hello& hello) {
             Milliseconds(said->election_min_us()), Milliseconds(own->tick_us()),
             Milliseconds(own->heartbeat_us()), Milliseconds(own->election_min_us())));
   }
-  // Who has not begun yet is told the incarnation when it may.
-  if (said->begun() && own->begun() && said->incarnation() != own->incarnation()) {
-    return refuse(
-        absl::StatusCode::kFailedPrecondition,
-        format(
-            "node {} belongs to incarnation {} of this cluster, this node to {}: one of them was "
-            "recovered after a loss of quorum. The other one's data is obsolete: "
-            "stop it, empty its data directory, and let it join under a new id",
-            peer.value(), IncarnationText(said->incarnation()),
-            IncarnationText(own->incarnation())));
-  }
+  HOLDFAST_RETURN_IF_ERROR(CheckSameFormation(peer, hello, *own));
   const absl::Duration apart = absl::AbsDuration(absl::FromUnixMicros(said->wall_time_us()) -
                                                  absl::FromUnixMicros(own->wall_time_us()));
   if (apart > kClockDifferenceMax) {
@@ -339,9 +333,9 @@ absl::StatusOr<std::unique_ptr<raft::FetchSource>> PeerGate::OpenFetch(NodeId pe
 
 void PeerGate::OnCall(NodeId peer, std::string request, raft::CallReply reply) {
   absl::StatusOr<peer_call::Request> decoded = DecodeRequest(request);
-  const bool needs_no_store =
-      decoded.ok() && (decoded->has_absence() || decoded->has_forming() || decoded->has_join() ||
-                       decoded->has_rebuild() || decoded->has_scrub());
+  const bool needs_no_store = decoded.ok() && (decoded->has_absence() || decoded->has_forming() ||
+                                               decoded->has_join() || decoded->has_rebuild() ||
+                                               decoded->has_scrub() || decoded->has_compare_log());
   if (absl::Status speaks = CheckPeer(peer, !needs_no_store); !speaks.ok()) return reply(speaks);
   if (!decoded.ok()) {
     reply(decoded.status());

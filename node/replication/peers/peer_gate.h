@@ -14,6 +14,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -57,6 +58,9 @@ class PeerGate final : public raft::PeerHandler {
   // Whether this node has begun to take part in its cluster, and in which incarnation; see
   // FormingRecord. Before the first peer connects, and when either changes.
   void SetLife(bool begun, std::string incarnation, uint64_t rebuild_count = 0);
+  // The node has a store of that incarnation. It then refuses other formations even if not `begun`.
+  void SetStore(const peer_call::StoreOrigin& store);
+  void SetStoredMessages(uint64_t messages);
   // The counts in the nodes' rows; lower ones than before are ignored. A store with an older count
   // can only ask for a rebuild. If it is this node's own, that is amnesia.
   void SetRebuildCounts(const std::map<NodeId, uint64_t>& counts, NodeId self);
@@ -145,6 +149,7 @@ class PeerGate final : public raft::PeerHandler {
   raft::AckMemory told_;  // By peer. Written under mutex_.
   bool begun_ ABSL_GUARDED_BY(mutex_) = false;
   std::string incarnation_ ABSL_GUARDED_BY(mutex_);
+  std::optional<peer_call::StoreOrigin> store_ ABSL_GUARDED_BY(mutex_);
   struct RebuildCount {
     uint64_t required = 0;
     uint64_t actual = 0;  // Of a peer: the highest in its hellos.

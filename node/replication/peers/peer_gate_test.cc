@@ -60,9 +60,8 @@ TEST_F(PeerGateTest, AnotherIncarnationIsRefusedOnceBothHaveBegun) {
   gate_.SetLife(/*begun=*/true, "");
   const absl::Status refused = Hear(other);
   EXPECT_EQ(refused.code(), absl::StatusCode::kFailedPrecondition);
-  EXPECT_NE(
-      Message(refused).find("belongs to incarnation aaaaaaaa of this cluster, this node to 0"),
-      std::string_view::npos)
+  EXPECT_NE(Message(refused).find("belongs to incarnation aaaaaaaa of this cluster (age unknown"),
+            std::string_view::npos)
       << refused;
   gate_.SetLife(/*begun=*/true, std::string(32, 'a'));
   EXPECT_TRUE(Hear(other).ok());
@@ -70,6 +69,36 @@ TEST_F(PeerGateTest, AnotherIncarnationIsRefusedOnceBothHaveBegun) {
   EXPECT_NE(Message(Hear(other)).find("(unreadable)"), std::string_view::npos);
   other.SetLife(/*begun=*/false, "");
   EXPECT_TRUE(Hear(other).ok()) << "the other node has not begun";
+}
+
+TEST_F(PeerGateTest, AnUnusableStoreOfAnotherFormationIsRefusedBeforeItsCountsAreBelieved) {
+  PeerGate other(TimingSettings{}, level_, clock_);
+  peer_call::StoreOrigin store;
+  store.set_created_us(86'400'000'000);
+  other.SetLife(/*begun=*/false, "", /*rebuild_count=*/3);
+  other.SetStore(store);
+  gate_.SetLife(/*begun=*/true, std::string(32, 'a'));
+  gate_.SetStore({});
+  gate_.SetStoredMessages(60);
+  const std::string text(Message(Hear(other)));
+  for (const char* words : {"since 1970-01-02", "messages: 60", "holdfastd salvage"})
+    EXPECT_NE(text.find(words), std::string::npos) << text;
+  EXPECT_EQ(DecodeHello(gate_.Hello(kPeer))->receiver_rebuild_count(), 0u);
+  EXPECT_FALSE(other.OnHello(NodeId{1}, gate_.Hello(kPeer)).ok());
+}
+
+TEST_F(PeerGateTest, FormationsWithoutAnIncarnationDifferByTheirTokens) {
+  const auto store_of = [](std::string_view tokens) {
+    peer_call::StoreOrigin store;
+    for (const char digit : tokens) store.add_first_tokens(std::string(32, digit));
+    return store;
+  };
+  PeerGate other(TimingSettings{}, level_, clock_);
+  gate_.SetStore(store_of("abc"));
+  for (const std::string_view tokens : {"abc", "abd", "d", "", "def"}) {
+    other.SetStore(store_of(tokens));
+    EXPECT_EQ(Hear(other).ok(), tokens != "def") << tokens;
+  }
 }
 
 TEST_F(PeerGateTest, AStoreFromBeforeARebuildIsRefusedOnOpenConnectionsToo) {

@@ -13,6 +13,7 @@
 #include "node/config/memory_budgets.h"
 #include "node/config/network_address.h"
 #include "node/config/small_file.h"
+#include "node/replication/peers/formation_check.h"
 #include "node/replication/peers/forming_file.h"
 #include "raft/transport/peer_address.h"
 
@@ -242,6 +243,13 @@ std::string PeerRoom::DuplicateWarning() const {
   return addresses_.Warning();
 }
 
+std::map<NodeId, std::string> PeerRoom::ConnectionErrors() const {
+  std::map<NodeId, std::string> errors;
+  if (transport_ == nullptr) return errors;
+  for (const raft::PeerCounts& one : transport_->Counts()) errors[one.peer] = one.control.error;
+  return errors;
+}
+
 std::string PeerRoom::CheckPacketLoss() {
   if (transport_ == nullptr) return "";
   std::map<NodeId, raft::PacketCounts> counts;
@@ -288,12 +296,12 @@ absl::Status PeerRoom::LoadRecord(bool formed) {
           "vote",
           settings_.data_dir);
     }
-    recorded_formed_ = record.formed;
   } else {
     record.token = NewFormingToken();
     HOLDFAST_RETURN_IF_ERROR(WriteFormingRecord(settings_.data_dir, record));
   }
   gate_.SetLife(formed, record.incarnation, record.rebuild_count);
+  if (formed) gate_.SetStore(OriginOfStore(settings_.data_dir, record));
   auto forming = std::make_unique<Forming>(settings_.node_id, nodes(), queue_groups_,
                                            std::move(record), formed);
   MutexLock lock(mutex_);
@@ -322,7 +330,8 @@ void PeerRoom::ServeCalls(const absl::Status& loaded) {
               });
 }
 
-absl::Status PeerRoom::Start(bool formed) {
+absl::Status PeerRoom::Start(const absl::StatusOr<bool>& has_store) {
+  loaded_ = has_store.status();
   if (alone()) return absl::OkStatus();
   const ClusterSettings& cluster = *settings_.cluster;
   raft::GrpcTransportOptions options;
@@ -355,14 +364,14 @@ absl::Status PeerRoom::Start(bool formed) {
   }
   cluster_id_ = options.cluster_id;
   // If this fails, the transport starts all the same, for SendAbsence().
-  absl::Status loaded = LoadRecord(formed);
-  ServeCalls(loaded);
+  if (has_store.ok()) loaded_ = LoadRecord(*has_store);
+  ServeCalls(loaded_);
   absl::StatusOr<std::unique_ptr<raft::GrpcTransport>> transport =
       raft::GrpcTransport::Start(options, gate_);
   if (!transport.ok()) return Annotate(transport.status(), "cluster.address");
   transport_ = *std::move(transport);
   started_ = transport_.get();
-  return loaded;
+  return absl::OkStatus();
 }
 
 bool PeerRoom::SendAbsence(peer_call::Absence absence) {
@@ -548,9 +557,24 @@ absl::Status PeerRoom::SetFormed() {
     forming_->SetFormed();
     record = forming_->record();
   }
-  if (recorded_formed_) return absl::OkStatus();
-  recorded_formed_ = true;
-  return WriteFormingRecord(settings_.data_dir, record);
+  HOLDFAST_RETURN_IF_ERROR(SaveFormedRecord(settings_.data_dir, record));
+  gate_.SetStore(OriginOfStore(settings_.data_dir, record));
+  return absl::OkStatus();
+}
+
+absl::Status PeerRoom::CheckFormationOfPeers() {
+  HOLDFAST_ASSIGN_OR_RETURN(const peer_call::Hello own, DecodeHello(gate_.Hello(NodeId{})));
+  if (own.store().first_tokens().empty() || !own.incarnation().empty()) return absl::OkStatus();
+  peer_call::Request question;
+  *question.mutable_forming() = SayForming();
+  for (const auto& [peer, answer] : AskAll(question, kFormingTimeout)) {
+    if (!answer.ok()) continue;
+    peer_call::Hello said;
+    for (const auto& one : answer->forming().tokens())
+      said.mutable_store()->add_first_tokens(one.token());
+    HOLDFAST_RETURN_IF_ERROR(CheckSameFormation(peer, said, own));
+  }
+  return absl::OkStatus();
 }
 
 void PeerRoom::Open(raft::GroupHost& host, std::function<peer_call::Beat()> make_beat) {

@@ -59,8 +59,11 @@ class PeerRoom final : public Peers {
   const std::string& cluster_id() const { return cluster_id_; }
 
   // kInvalidArgument: unusable TLS files. kUnavailable: the address can't be listened on.
-  // kDataLoss: the forming record. `formed`: the node has its store.
-  absl::Status Start(bool formed);
+  // If `has_store` is an error, nothing is written, and the node takes part in no forming.
+  absl::Status Start(const absl::StatusOr<bool>& has_store);
+  // That error, or why Start() could not use the forming record. kFailedPrecondition: the store is
+  // missing. This process can then only report its absence, and ask for a rebuild.
+  const absl::Status& loaded() const { return loaded_; }
 
   // Waits until all first nodes are there with empty directories; alone at once. kCancelled:
   // `give_up` said true. kInvalidArgument: the node files differ. kFailedPrecondition: the cluster
@@ -83,6 +86,8 @@ class PeerRoom final : public Peers {
   // Open().
   void Withdraw();
   void Resume();
+  // CheckSameFormation() for peers of 0.5.0, whose hellos lack the tokens. Before Open().
+  absl::Status CheckFormationOfPeers();
   // Asks all known peers, and waits for their answers. Before Open().
   std::map<NodeId, absl::StatusOr<peer_call::Answer>> AskAll(const peer_call::Request& request,
                                                              absl::Duration timeout);
@@ -112,6 +117,8 @@ class PeerRoom final : public Peers {
   // By the node file and what changed since, with this one; ascending.
   std::vector<NodeId> nodes() const override;
   std::string AddressOf(NodeId node) const;
+  // Why the last connection to each peer failed; "" while there is one. It may quote the peer.
+  std::map<NodeId, std::string> ConnectionErrors() const;
   // Names and IP addresses of the other nodes; "" for a name that is not known yet.
   // Also "ip:port" for each of their SMTP listeners.
   std::vector<std::string> HostsOfOthers() const;
@@ -168,7 +175,7 @@ class PeerRoom final : public Peers {
   std::atomic<raft::GrpcTransport*> started_{nullptr};  // `transport_`, for its own threads.
   std::atomic<bool> told_{false};  // The book has somebody more: Tick() connects to it.
   std::unique_ptr<Forming> forming_ ABSL_GUARDED_BY(mutex_);
-  bool recorded_formed_ = false;
+  absl::Status loaded_;
   std::function<peer_call::Beat()> make_beat_;
   std::function<void(const std::string&)> tell_waiting_ = [](const std::string&) {};
   std::function<void()> tell_removed_ = [] {};

@@ -63,8 +63,9 @@ void AppendAnnouncements(const record::Announcements& state, std::string& out) {
     if (began) {
       queue::AppendWrapped(clean(action.evidence()), 2, out);
       out += format("  {}, run:\r\n    {}\r\n",
-                    action.kind() == "node_rebuild" ? "To watch it"
-                                                    : "If it is still in force after the repair",
+                    action.command() == Remedy{"overview"}.Command()
+                        ? "To watch it"
+                        : "If it is still in force after the repair",
                     clean(action.command()));
     }
     out += "\r\n";

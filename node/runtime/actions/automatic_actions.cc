@@ -6,8 +6,11 @@
 
 #include "base/text.h"
 #include "node/backup_mx/outage/outage_status.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/group_tables.h"
+#include "node/replication/peers/peers.h"
 #include "node/security/auth/users.h"
+#include "proto/problems.pb.h"
 #include "queue/state/mailings.h"
 #include "queue/state/queue_state.h"
 #include "smtp/protocol/reply.h"
@@ -38,6 +41,20 @@ const char* ActionKindOf(const PausedMail& mail) {
   if (!mail.source.empty()) return "address_pause";
   if (!mail.is_everybodys()) return "sender_pause";
   return mail.kind == PausedKind::kNextHop ? "next_hop_pause" : "destination_pause";
+}
+
+// The text of the node's problem `old_store`; empty if it has none.
+std::string OldStoreText(const NodeEnv& env, NodeId node) {
+  if (node == env.self) {
+    const std::optional<Problem> own = env.health.Find(Problem::kOldStore);
+    return own ? own->text : "";
+  }
+  const HeardBeat last = env.peers.beats().Of(node).value_or(HeardBeat());
+  for (const std::string& bytes : last.beat.problems()) {
+    admin::NodeProblem problem;
+    if (problem.ParseFromString(bytes) && problem.kind() == "old_store") return problem.text();
+  }
+  return "";
 }
 
 }  // namespace
@@ -141,6 +158,9 @@ std::vector<ActionInForce> AutomaticActions::ListWithRemedies() {
                   absl::ToUnixMicros(one.since), one.reason, {"queue retry", {}, {mail}}));
   }
   for (const NodeRow& row : parts_.nodes()) {
+    if (const std::string kept = row.removed ? "" : OldStoreText(parts_, row.node); !kept.empty())
+      actions.push_back(NewAction("old_store", format("node {}", row.node.value()),
+                                  row.rebuild.began_us, kept, {"overview"}));
     const absl::Duration age = parts_.clock.Now() - absl::FromUnixMicros(row.rebuild.began_us);
     if (row.rebuild.phase == RebuildRow::Phase::kNone && absl::AbsDuration(age) > kRebuildListedMin)
       continue;

@@ -1,5 +1,6 @@
 #include "node/runtime/store/amnesia.h"
 
+#include <fstream>
 #include <optional>
 
 #include <cstdio>
@@ -13,6 +14,7 @@ namespace {
 
 std::string MarkFile(const std::string& data_dir) { return data_dir + "/amnesiac"; }
 std::string DamageFile(const std::string& data_dir) { return data_dir + "/damaged"; }
+std::string StorageErrorFile(const std::string& data_dir) { return data_dir + "/storage-error"; }
 
 absl::Status AmnesiaRefusal(const absl::Status& lost, const std::string& data_dir) {
   return MakeStatus(lost.code(),
@@ -54,6 +56,15 @@ absl::Status TakeRecordedDamage(const std::string& data_dir) {
   (void)std::remove(DamageFile(data_dir).c_str());
   return MakeStatus(absl::StatusCode::kDataLoss, "the store is damaged: {}. {}", *found,
                     DamageAdvice(data_dir));
+}
+
+void RecordStorageError(const std::string& data_dir) {
+  // A sync might hang. Without the file, a second crash has the same effect.
+  const std::ofstream file(StorageErrorFile(data_dir));
+}
+
+bool TakeRecordedStorageError(const std::string& data_dir) {
+  return std::remove(StorageErrorFile(data_dir).c_str()) == 0;
 }
 
 void EndForAmnesia(const std::string& data_dir, const absl::Status& lost) {

@@ -25,6 +25,10 @@ void RecordDamage(const std::string& data_dir, const std::string& finding);
 // kDataLoss if the last process has recorded damage. Removes the record.
 absl::Status TakeRecordedDamage(const std::string& data_dir);
 
+// The same for an error of the system, after which the next start tests the storage.
+void RecordStorageError(const std::string& data_dir);
+bool TakeRecordedStorageError(const std::string& data_dir);
+
 // For a new store.
 void RemoveStoreFindings(const std::string& data_dir);
 

@@ -24,6 +24,11 @@ CrashFile::CrashFile(const std::string& data_dir, absl::Time now) : path_(data_d
   WriteDurably(path_, text).IgnoreError();
 }
 
+int CrashFile::Count(const std::string& data_dir) {
+  const auto left = ReadSmallFile(data_dir + "/crashes").value_or("");
+  return left ? 1 + static_cast<int>(std::ranges::count(*left, '\n')) : 0;
+}
+
 void CrashFile::Stop() { unlink(path_.c_str()); }
 
 absl::Duration CrashFile::Backoff() const {

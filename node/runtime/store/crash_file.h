@@ -27,6 +27,8 @@ class CrashFile {
   Problem ProblemAt(absl::Time now) const;
   // For how long after this start the node should get no groups. It doubles with each crash.
   absl::Duration Backoff() const;
+  // How many of the last processes have crashed in a row. Call it before the constructor.
+  static int Count(const std::string& data_dir);
 
  private:
   const std::string path_;

@@ -6,14 +6,6 @@
 #include <cstring>
 
 namespace holdfast::node {
-namespace {
-
-constexpr uint64_t kOpenBytes = uint64_t{64} << 20;
-constexpr uint64_t kOpenFiles = 16;
-// Where so many could be made it was bytes that were missing.
-constexpr uint64_t kFilesSuffice = 1024;
-
-}  // namespace
 
 absl::StatusOr<FreeSpace> FreeSpaceOf(const std::string& path) {
   struct statvfs space {};
@@ -28,18 +20,16 @@ absl::StatusOr<FreeSpace> FreeSpaceOf(const std::string& path) {
   return free;
 }
 
-NeededSpace SpaceToOpen() { return {{kOpenBytes, kOpenFiles}}; }
-
-NeededSpace MoreSpaceThan(const FreeSpace& too_little) {
-  NeededSpace more;
-  more.least.bytes = too_little.bytes + kOpenBytes;
-  if (too_little.files >= kFilesSuffice) {
-    more.least.files = 0;
-    return more;
-  }
-  more.either = true;
-  more.least.files = too_little.files + kOpenFiles;
-  return more;
+absl::Status CheckSpaceToOpen(const std::string& data_dir, const FreeSpace& free) {
+  if (free.bytes < kSpaceToOpen.bytes)
+    return MakeStatus(absl::StatusCode::kResourceExhausted,
+                      "the disk of {} is full; the node needs {} MiB free to start", data_dir,
+                      kSpaceToOpen.bytes >> 20);
+  if (free.files < kSpaceToOpen.files)
+    return MakeStatus(absl::StatusCode::kResourceExhausted,
+                      "the disk of {} is out of inodes; the node needs {} free to start", data_dir,
+                      kSpaceToOpen.files);
+  return absl::OkStatus();
 }
 
 }  // namespace holdfast::node

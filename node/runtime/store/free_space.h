@@ -21,20 +21,10 @@ struct FreeSpace {
 // Of the file system that `path` is on. kUnavailable: it can't be asked.
 absl::StatusOr<FreeSpace> FreeSpaceOf(const std::string& path);
 
-struct NeededSpace {
-  FreeSpace least;
-  bool either = false;  // Enough of one is worth a try: nobody knows which was missing.
-
-  bool MetBy(const FreeSpace& free) const {
-    const bool bytes = free.bytes >= least.bytes;
-    const bool files = free.files >= least.files;
-    return either ? bytes || files : bytes && files;
-  }
-};
-
 // To open a store at all: a new log, new tables, the notes about them.
-NeededSpace SpaceToOpen();
-// After it was full with so much.
-NeededSpace MoreSpaceThan(const FreeSpace& too_little);
+inline constexpr FreeSpace kSpaceToOpen{uint64_t{64} << 20, 16};
+
+// kResourceExhausted names what the disk of `data_dir` lacks of kSpaceToOpen.
+absl::Status CheckSpaceToOpen(const std::string& data_dir, const FreeSpace& free);
 
 }  // namespace holdfast::node

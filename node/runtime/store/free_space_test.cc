@@ -17,32 +17,10 @@ TEST(FreeSpaceTest, ADiskHasSome) {
 }
 
 TEST(FreeSpaceTest, OpeningTakesBytesAndFiles) {
-  EXPECT_TRUE(SpaceToOpen().MetBy({kPlenty, 1000}));
-  EXPECT_TRUE(SpaceToOpen().MetBy({kPlenty, kUncounted}));
-  EXPECT_FALSE(SpaceToOpen().MetBy({kPlenty, 0}));
-  EXPECT_FALSE(SpaceToOpen().MetBy({0, 1000}));
-}
-
-// Bytes were there all the time.
-TEST(FreeSpaceTest, AfterAFailureMoreFilesAreWorthATry) {
-  const NeededSpace more = MoreSpaceThan({kPlenty, 20});
-  EXPECT_FALSE(more.MetBy({kPlenty, 20}));
-  EXPECT_FALSE(more.MetBy({kPlenty - 1000, 30}));
-  EXPECT_TRUE(more.MetBy({kPlenty - 1000, 1000}));
-  EXPECT_TRUE(more.MetBy({2 * kPlenty, 0}));
-}
-
-// Files come and go on a disk that is shared.
-TEST(FreeSpaceTest, WhereFilesWerePlentyOnlyBytesCount) {
-  const NeededSpace more = MoreSpaceThan({1000, 5'000'000});
-  EXPECT_FALSE(more.MetBy({1000, 5'001'000}));
-  EXPECT_TRUE(more.MetBy({kPlenty, 5'000'000}));
-}
-
-TEST(FreeSpaceTest, WhereNobodyCountsFilesOnlyBytesCount) {
-  const NeededSpace more = MoreSpaceThan({1000, kUncounted});
-  EXPECT_FALSE(more.MetBy({1000, kUncounted}));
-  EXPECT_TRUE(more.MetBy({kPlenty, kUncounted}));
+  EXPECT_TRUE(CheckSpaceToOpen("d", {kPlenty, 1000}).ok());
+  EXPECT_TRUE(CheckSpaceToOpen("d", {kPlenty, kUncounted}).ok());
+  EXPECT_NE(Message(CheckSpaceToOpen("d", {kPlenty, 0})).find("inodes"), std::string::npos);
+  EXPECT_NE(Message(CheckSpaceToOpen("d", {0, 1000})).find("64 MiB"), std::string::npos);
 }
 
 }  // namespace

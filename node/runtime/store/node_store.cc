@@ -1,8 +1,12 @@
 #include "node/runtime/store/node_store.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <charconv>
 #include <cstdio>
+#include <cstring>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -83,8 +87,9 @@ raft::StoreOptions NodeStoreOptions(const NodeSettings& settings, const Clock& c
   options.fatal = [may_restart = MayBindAgain(settings), notes = AttemptNotesPath(settings),
                    data_dir = settings.data_dir](const std::string& why, bool no_space) {
     const bool damaged = raft::ReportsDamage(why);
-    if (no_space || damaged) AttemptNotes::Excuse(notes);
+    AttemptNotes::Excuse(notes);
     if (damaged) RecordDamage(data_dir, why);
+    if (!damaged && !no_space) RecordStorageError(data_dir);
     EndWithStore(damaged ? format("{}. {}", why, DamageAdvice(data_dir)) : why,
                  no_space && may_restart);
   };
@@ -92,14 +97,19 @@ raft::StoreOptions NodeStoreOptions(const NodeSettings& settings, const Clock& c
 }
 
 absl::StatusOr<bool> NodeStoreExists(const NodeSettings& settings, const Clock& clock) {
-  return raft::StoreExists(NodeStoreOptions(settings, clock));
+  const raft::StoreOptions options = NodeStoreOptions(settings, clock);
+  // RocksDB takes a directory that it may not enter for a missing one.
+  if (access(options.directory.c_str(), R_OK | X_OK) != 0 && errno != ENOENT)
+    return MakeStatus(absl::StatusCode::kUnavailable, "cannot open {}: {}", options.directory,
+                      std::strerror(errno));
+  return raft::StoreExists(options);
 }
 
 absl::StatusOr<OpenedStore> OpenNodeStore(
     const NodeSettings& settings, const Clock& clock, const std::string& cluster_id,
     const std::function<absl::StatusOr<FirstNodes>()>& first_nodes) {
   const raft::StoreOptions options = NodeStoreOptions(settings, clock);
-  HOLDFAST_ASSIGN_OR_RETURN(const bool exists, raft::StoreExists(options));
+  HOLDFAST_ASSIGN_OR_RETURN(const bool exists, NodeStoreExists(settings, clock));
   OpenedStore opened;
   HOLDFAST_RETURN_IF_ERROR(CheckNoAmnesia(settings.data_dir));
   if (exists) {

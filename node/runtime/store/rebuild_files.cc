@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 
 #include <cstdio>
-#include <cstdlib>
 #include <filesystem>
 #include <vector>
 
@@ -11,6 +10,7 @@
 #include "node/config/small_file.h"
 #include "node/replication/peers/forming_file.h"
 #include "node/runtime/store/amnesia.h"
+#include "node/runtime/store/disk_probe.h"
 
 namespace holdfast::node {
 namespace {
@@ -18,50 +18,33 @@ namespace {
 constexpr char kRebuildRequestFile[] = "/rebuild-request";
 constexpr char kRebuildTokenFile[] = "/rebuild-token";
 constexpr std::string_view kOldStorePrefix = "before-rebuild-";
+constexpr std::string_view kKeptStorePrefix = "kept-before-rebuild-";
 
 // Empty if it cannot be read.
-std::vector<std::filesystem::path> PathsIn(const std::filesystem::path& directory) {
-  std::vector<std::filesystem::path> paths;
-  std::error_code error;
-  for (std::filesystem::directory_iterator one(directory, error); !error && one != end(one);
-       one.increment(error))
-    paths.push_back(one->path());
+std::vector<std::string> PathsWithPrefix(const std::string& directory, std::string_view prefix) {
+  std::vector<std::string> paths;
+  for (const auto& path : PathsIn(directory).value_or(std::vector<std::filesystem::path>())) {
+    if (path.filename().string().starts_with(prefix)) paths.push_back(path);
+  }
   return paths;
 }
 
 uint64_t BytesOfStore(const std::filesystem::path& parent, bool with_log) {
   uint64_t bytes = 0;
-  for (const std::filesystem::path& path : PathsIn(parent / "store")) {
+  for (const std::string& path : PathsWithPrefix(parent / "store", "")) {
     struct stat file {};
-    if ((with_log || path.extension() != ".log") && stat(path.c_str(), &file) == 0)
+    if ((with_log || !path.ends_with(".log")) && stat(path.c_str(), &file) == 0)
       bytes += static_cast<uint64_t>(file.st_size);
   }
   return bytes;
 }
 
-std::vector<std::filesystem::path> OldStores(const std::string& data_dir) {
-  std::vector<std::filesystem::path> paths = PathsIn(data_dir);
-  std::erase_if(
-      paths, [](const auto& one) { return !one.filename().string().starts_with(kOldStorePrefix); });
-  return paths;
-}
-
-struct MountRecord {
-  std::string path;
-  std::string now;  // The data directory if it has its own file system; otherwise empty.
-};
-
-std::optional<MountRecord> MountRecordOf(const std::string& data_dir) {
-  const char* const directory = std::getenv("HOLDFAST_MOUNT_RECORD");
-  struct stat record {};
-  struct stat store {};
-  if (directory == nullptr || stat(directory, &record) != 0 || stat(data_dir.c_str(), &store) != 0)
-    return std::nullopt;
-  // Without its disk, a directory outside /var may be on the root file system.
-  struct stat root {};
-  const bool is_own =
-      store.st_dev != record.st_dev && (stat("/", &root) != 0 || store.st_dev != root.st_dev);
-  return MountRecord{format("{}/own-file-system", directory), is_own ? data_dir : ""};
+// A cluster that was restored from images repeats its rebuild counts.
+std::string UnusedStorePath(const std::string& wanted) {
+  std::string path = wanted;
+  for (int number = 2; !PathsWithPrefix(path, "").empty(); ++number)
+    path = format("{}.{}", wanted, number);
+  return path;
 }
 
 }  // namespace
@@ -105,10 +88,10 @@ absl::Status ReplaceStore(const std::string& data_dir, const std::string& token,
   const std::string store = data_dir + "/store";
   std::error_code error;
   if (discard) {
-    DeleteOldStores(data_dir);
-    std::filesystem::remove_all(store, error);
+    for (const std::string& old : OldStores(data_dir)) HOLDFAST_RETURN_IF_ERROR(DeleteStore(old));
+    HOLDFAST_RETURN_IF_ERROR(DeleteStore(store));
   } else if (std::filesystem::exists(store, error)) {
-    const std::string old = format("{}/{}{}", data_dir, kOldStorePrefix, count);
+    const std::string old = UnusedStorePath(format("{}/{}{}", data_dir, kOldStorePrefix, count));
     std::filesystem::create_directory(old, error);
     if (!error) std::filesystem::rename(store, old + "/store", error);
   }
@@ -121,45 +104,39 @@ absl::Status ReplaceStore(const std::string& data_dir, const std::string& token,
   HOLDFAST_RETURN_IF_ERROR(
       WriteFormingRecord(data_dir, {.token = token, .tokens = {}, .rebuild_count = count}));
   (void)std::remove((data_dir + kRebuildTokenFile).c_str());
+  RecordMount(data_dir);  // An operator may have rebuilt the node without its disk.
   return absl::OkStatus();
 }
 
-bool DeleteOldStores(const std::string& data_dir) {
-  bool has_deleted = false;
-  for (const auto& old : OldStores(data_dir)) {
-    std::error_code error;
-    std::filesystem::remove_all(old, error);
-    has_deleted |= !error;
-  }
-  return has_deleted;
+std::vector<std::string> OldStores(const std::string& data_dir) {
+  return PathsWithPrefix(data_dir, kOldStorePrefix);
+}
+
+std::vector<std::string> KeptStores(const std::string& data_dir) {
+  return PathsWithPrefix(data_dir, kKeptStorePrefix);
+}
+
+absl::Status DeleteStore(const std::string& path) {
+  std::error_code error;
+  std::filesystem::remove_all(path, error);
+  if (!error) return absl::OkStatus();
+  return MakeStatus(absl::StatusCode::kUnavailable, "cannot delete {}: {}", path, error.message());
+}
+
+absl::StatusOr<std::string> KeepStore(const std::string& path) {
+  std::string kept = UnusedStorePath(std::string(path).insert(path.rfind('/') + 1, "kept-"));
+  std::error_code error;
+  std::filesystem::rename(path, kept, error);
+  if (!error) return kept;
+  return MakeStatus(absl::StatusCode::kUnavailable, "cannot rename {}: {}", path, error.message());
 }
 
 absl::StatusOr<std::vector<std::string>> PreserveOldStores(const std::string& data_dir) {
   std::vector<std::string> paths;
-  for (const auto& old : OldStores(data_dir)) {
-    std::error_code error;
-    std::filesystem::rename(
-        old, paths.emplace_back(format("{}/kept-{}", data_dir, old.filename().string())), error);
-    if (error)
-      return MakeStatus(absl::StatusCode::kUnavailable, "cannot rename {}: {}", old.string(),
-                        error.message());
+  for (const std::string& old : OldStores(data_dir)) {
+    HOLDFAST_ASSIGN_OR_RETURN(paths.emplace_back(), KeepStore(old));
   }
   return paths;
-}
-
-void RecordMount(const std::string& data_dir) {
-  if (const auto record = MountRecordOf(data_dir))
-    WriteDurably(record->path, record->now).IgnoreError();
-}
-
-absl::Status CheckMounted(const std::string& data_dir) {
-  const std::optional<MountRecord> record = MountRecordOf(data_dir);
-  if (!record || !record->now.empty() ||
-      ReadSmallFile(record->path).value_or(std::nullopt) != data_dir)
-    return absl::OkStatus();
-  return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                    "the disk of {} is not mounted; mount it, or rebuild the node without it",
-                    data_dir);
 }
 
 }  // namespace holdfast::node

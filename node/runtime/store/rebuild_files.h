@@ -1,9 +1,10 @@
 // node/runtime/store/rebuild_files.h
 // The files of a rebuild (docs/design/rebuild.md), in the data directory:
 //
-//   rebuild-request   from a node in service, for its next process
-//   rebuild-token     the new directory's token, until the store is replaced
-//   before-rebuild-N  has the old store, until the new one is complete
+//   rebuild-request        from a node in service, for its next process
+//   rebuild-token          the new directory's token, until the store is replaced
+//   before-rebuild-N       an *old store*, until it has been compared with the cluster
+//   kept-before-rebuild-N  a *kept store*, which only an operator's command deletes
 //
 // Threads: any; one writer of each file at a time.
 #pragma once
@@ -31,18 +32,19 @@ uint64_t StoreContentBytes(const std::string& data_dir);
 uint64_t DiscardableBytes(const std::string& data_dir);
 
 // Moves the store aside, or deletes it, so that the next start joins with `token`. Call it only
-// after the cluster has answered CLEARED. It can be repeated after a crash.
+// after the cluster has answered CLEARED. It can be repeated after a crash. `discard` also deletes
+// the old stores, and has the conditions of DeleteStore().
 absl::Status ReplaceStore(const std::string& data_dir, const std::string& token, uint64_t count,
                           bool discard);
-// Returns whether there was one.
-bool DeleteOldStores(const std::string& data_dir);
-// After a loss of quorum they may have the only copy of a message. Returns their new paths, which
-// are never deleted.
-absl::StatusOr<std::vector<std::string>> PreserveOldStores(const std::string& data_dir);
 
-// The directory that HOLDFAST_MOUNT_RECORD names, if any, remembers whether the store is on another
-// file system. kFailedPrecondition: it was, and the data directory is not now.
-void RecordMount(const std::string& data_dir);
-absl::Status CheckMounted(const std::string& data_dir);
+// Paths of directories that have a `store`, like a data directory.
+std::vector<std::string> OldStores(const std::string& data_dir);
+std::vector<std::string> KeptStores(const std::string& data_dir);
+// The caller needs a proof (store_proof.h) or an operator's command.
+absl::Status DeleteStore(const std::string& path);
+// Turns an old store into a kept one, and returns its new path.
+absl::StatusOr<std::string> KeepStore(const std::string& path);
+// The same for all, because after a loss of quorum they may have the only copy of a message.
+absl::StatusOr<std::vector<std::string>> PreserveOldStores(const std::string& data_dir);
 
 }  // namespace holdfast::node

@@ -209,7 +209,7 @@ absl::Status Recover(const NodeSettings& settings, const Survivor& survivor, con
   }
   record->incarnation = raft::NewClusterId();
   *incarnation = record->incarnation;
-  HOLDFAST_RETURN_IF_ERROR(WriteFormingRecord(settings.data_dir, *record));
+  HOLDFAST_RETURN_IF_ERROR(SaveFormedRecord(settings.data_dir, *record));
   return raft::MakeSoleVoter(NodeStoreOptions(settings, clock), {{kControlGroup, commands}})
       .status();
 }

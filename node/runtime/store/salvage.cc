@@ -31,8 +31,9 @@ constexpr int kProblemsShownMax = 20;
 class GroupSalvage {
  public:
   GroupSalvage(raft::RawStore& store, GroupId group, SalvageFiles& files, SalvagedLists& lists,
-               salvage::Report& report)
-      : store_(store),
+               salvage::Report& report, const UnconfirmedMail* only = nullptr)
+      : only_(only),
+        store_(store),
         group_(group),
         files_(files),
         lists_(lists),
@@ -54,7 +55,7 @@ class GroupSalvage {
     std::string ended;
     for (const queue::QueueId& id : ended_) ended += format("{}\n", id.text());
     files_.Append("ended.txt", ended);
-    if (is_damaged_ || !from_rows_.problems().empty()) WriteFragments();
+    if (only_ == nullptr && (is_damaged_ || !from_rows_.problems().empty())) WriteFragments();
   }
 
  private:
@@ -75,6 +76,9 @@ class GroupSalvage {
     if (&queue != &from_rows_) return Find(body).state != BodyState::kLive;
     return is_damaged_ && Find(body).state == BodyState::kDeleted;
   }
+  bool IsConfirmed(raft::LogIndex index) const {
+    return only_ != nullptr && index <= only_->confirmed.at(group_);
+  }
 
   void Export(const ReplayedQueue& queue);
   void ExportMessage(const ReplayedQueue& queue, const queue::QueueId& id,
@@ -89,6 +93,7 @@ class GroupSalvage {
   bool Write(salvage::Mail mail, const BodyRows& bodies);
   void WriteFragments();
 
+  const UnconfirmedMail* const only_;  // Null: all mail.
   const raft::RawStore& store_;
   const GroupId group_;
   SalvageFiles& files_;
@@ -124,12 +129,18 @@ void GroupSalvage::Export(const ReplayedQueue& queue) {
   queue.ForEach<rows::BatchRow>(queue::KeyFamily::kMailingBatch, [&](auto key, auto&) {
     if (with_batches.insert(FirstIdOf(key)).second) ExportBatches(queue, FirstIdOf(key));
   });
-  ExportKeptCopies(queue);
+  if (only_ == nullptr) ExportKeptCopies(queue);
   for (const queue::BodyRef& body : queue.ended_bodies()) accounted_.insert(KeyOf(body));
 }
 
 void GroupSalvage::ExportMessage(const ReplayedQueue& queue, const queue::QueueId& id,
                                  const queue::rows::MessageRow& row) {
+  if (only_ != nullptr) {
+    if (!files_.status().ok() || IsConfirmed(row.log_index()) ||
+        only_->has_row(group_, queue::MessageKey(id)))
+      return;
+    files_.Update(only_->may_continue());
+  }
   salvage::Mail mail = queue.Describe(id, row);
   const command::Envelope& envelope = mail.envelope();
   if (envelope.recipients().empty()) return;
@@ -147,6 +158,11 @@ void GroupSalvage::ExportMessage(const ReplayedQueue& queue, const queue::QueueI
   };
   if (!mail.has_hold() && (is_stopped(queue) || is_stopped(from_rows_))) {
     mail.mutable_hold()->set_reason("its campaign was paused or cancelled");
+    mail.mutable_hold()->set_actor("salvage");
+  }
+  // An import would release a message that was quarantined for lost content.
+  if (only_ != nullptr && mail.hold().actor().empty()) {
+    mail.mutable_hold()->set_reason("from an old store; it may have been delivered already");
     mail.mutable_hold()->set_actor("salvage");
   }
   mail.set_uncommitted(row.log_index() > replica_.committed);
@@ -185,6 +201,7 @@ void GroupSalvage::ExportBatches(const ReplayedQueue& queue, const queue::QueueI
 
 void GroupSalvage::ExportBatch(const queue::QueueId& mailing, const queue::rows::BatchRow& batch) {
   for (const queue::rows::BatchRow::Part& part : batch.parts()) {
+    if (IsConfirmed(queue::FromRow(part.body()).index)) continue;
     raft::Body bytes;
     absl::Status status = Read(part.body(), &bytes);
     queue::rows::BatchBody body;
@@ -284,6 +301,23 @@ void GroupSalvage::WriteFragments() {
   }
 }
 
+absl::StatusOr<salvage::Report> FinishExport(const raft::RawStore& store, salvage::Report of_groups,
+                                             SalvageFiles& files, SalvagedLists& lists) {
+  salvage::Report report;
+  report.set_format(kSalvageFormat);
+  report.set_cluster_id(store.identity().cluster_id);
+  report.set_node_id(store.identity().node.value());
+  lists.Finish(&of_groups);
+  for (const std::string& damage : store.damage()) report.add_problems(MendUtf8(damage));
+  report.MergeFrom(of_groups);
+  // The report marks the export as finished, so it must not reach the disk first.
+  files.Sync();
+  files.WriteJson("report.json", report);
+  files.Sync();
+  HOLDFAST_RETURN_IF_ERROR(files.status());
+  return report;
+}
+
 absl::StatusOr<salvage::Report> Salvage(const SalvageOptions& options) {
   HOLDFAST_ASSIGN_OR_RETURN(const auto store,
                             raft::RawStore::Open(format("{}/store", options.data_dir)));
@@ -294,22 +328,28 @@ absl::StatusOr<salvage::Report> Salvage(const SalvageOptions& options) {
     HOLDFAST_RETURN_IF_ERROR(files.status());
     if (group != kControlGroup) GroupSalvage(*store, group, files, lists, of_groups).Run();
   }
-  salvage::Report report;
-  report.set_format(kSalvageFormat);
-  report.set_cluster_id(store->identity().cluster_id);
-  report.set_node_id(store->identity().node.value());
-  lists.Finish(&of_groups);
-  for (const std::string& damage : store->damage()) report.add_problems(MendUtf8(damage));
-  report.MergeFrom(of_groups);
-  // The report marks the export as finished, so it must not reach the disk first.
-  files.Sync();
-  files.WriteJson("report.json", report);
-  files.Sync();
-  HOLDFAST_RETURN_IF_ERROR(files.status());
-  return report;
+  return FinishExport(*store, std::move(of_groups), files, lists);
 }
 
 }  // namespace
+
+absl::Status SalvageUnconfirmed(const SalvageOptions& options, const UnconfirmedMail& only) {
+  const std::string directory = format("{}/store", options.data_dir);
+  HOLDFAST_ASSIGN_OR_RETURN(const auto outline,
+                            raft::RawStore::Open(directory, {true, kControlGroup}));
+  SalvageFiles files(options.into, directory);
+  SalvagedLists lists(files);
+  salvage::Report of_groups;
+  for (const auto& [group, index] : only.confirmed) {
+    if (group == kControlGroup) continue;
+    files.Update(only.may_continue());
+    HOLDFAST_RETURN_IF_ERROR(files.status());
+    HOLDFAST_ASSIGN_OR_RETURN(const auto store,
+                              raft::RawStore::Open(directory, {.only_group = group}));
+    GroupSalvage(*store, group, files, lists, of_groups, &only).Run();
+  }
+  return FinishExport(*outline, std::move(of_groups), files, lists).status();
+}
 
 int RunSalvage(const SalvageOptions& options, std::ostream& out, std::ostream& err) {
   const absl::StatusOr<salvage::Report> report = Salvage(options);

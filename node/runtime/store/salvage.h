@@ -7,8 +7,15 @@
 // Limits:  memory for one body, and as in raft/storage/raw_store.h for one group at a time.
 #pragma once
 
+#include <cstdint>
+#include <functional>
+#include <map>
 #include <ostream>
 #include <string>
+#include <string_view>
+
+#include "base/status.h"
+#include "base/strong_id.h"
 
 namespace holdfast::node {
 
@@ -19,5 +26,18 @@ struct SalvageOptions {
 
 // Returns the exit code: 0 done; 1 failed; 3 done, but mail may be missing because of damage.
 int RunSalvage(const SalvageOptions& options, std::ostream& out, std::ostream& err);
+
+// Selects the mail of a kept store that its cluster cannot be shown to have had.
+struct UnconfirmedMail {
+  std::map<GroupId, uint64_t> confirmed;  // As in StoreComparison.
+  // Whether the cluster has a row with this key.
+  std::function<bool(GroupId, std::string_view)> has_row;
+  // Called before each group and message. An error ends the export.
+  std::function<absl::Status()> may_continue;
+};
+
+// Exports that mail as held, and no kept copies. It has only one group in memory at a time, because
+// a running node calls it. `into` may be beside the store.
+absl::Status SalvageUnconfirmed(const SalvageOptions& options, const UnconfirmedMail& only);
 
 }  // namespace holdfast::node

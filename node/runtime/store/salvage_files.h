@@ -33,6 +33,7 @@ class SalvageFiles {
   void Remove(std::string_view name);
   // Makes everything durable.
   void Sync();
+  void Update(const absl::Status& status) { status_.Update(status); }
   // Records errno as the failure unless `succeeded`, which it returns.
   bool Check(bool succeeded, std::string_view name);
 

@@ -6,14 +6,18 @@
 #include "base/log.h"
 #include "base/utf8.h"
 #include "node/runtime/cluster/full_disks.h"
+#include "node/runtime/store/disk_probe.h"
 #include "node/runtime/store/free_space.h"
 #include "node/runtime/store/rebuild_files.h"
+#include "node/runtime/store/store_proof.h"
 #include "proto/maintenance.pb.h"
 
 namespace holdfast::node {
 namespace {
 
 constexpr absl::Duration kRebuildCallTimeout = absl::Seconds(3);
+constexpr absl::Duration kComparisonInterval = absl::Seconds(30);
+constexpr size_t kReplacedStoresMax = 3;
 
 // Members may lag, so the answer that is furthest ahead counts.
 int RankOfAnswer(const absl::StatusOr<peer_call::Rebuild>& answer) {
@@ -29,12 +33,15 @@ int RankOfAnswer(const absl::StatusOr<peer_call::Rebuild>& answer) {
 }  // namespace
 
 uint64_t RebuildMargin(const NodeSettings& settings) {
-  return SpaceToOpen().least.bytes + BodyFloor(settings.storage.disk_reserve_bytes);
+  return kSpaceToOpen.bytes + BodyFloor(settings.storage.disk_reserve_bytes);
 }
 
-StoreRebuild::StoreRebuild(const NodeSettings& settings, PeerRoom& room,
+StoreRebuild::StoreRebuild(const NodeSettings& settings, const Clock& clock, PeerRoom& room,
                            const peer_call::Rebuild& request)
-    : data_dir_(settings.data_dir), room_(room), margin_bytes_(RebuildMargin(settings)) {
+    : data_dir_(settings.data_dir),
+      clock_(clock),
+      room_(room),
+      margin_bytes_(RebuildMargin(settings)) {
   Merge(request);
   request_.set_token(RebuildToken(data_dir_));
   room_.Withdraw();
@@ -50,8 +57,12 @@ absl::StatusOr<peer_call::Rebuild> StoreRebuild::Ask(bool dry_run) {
   peer_call::Request request;
   *request.mutable_rebuild() = request_;
   request.mutable_rebuild()->set_dry_run(dry_run);
-  absl::StatusOr<peer_call::Rebuild> best =
-      absl::UnavailableError("no member of the cluster answers");
+  absl::StatusOr<peer_call::Rebuild> best = absl::UnavailableError(
+      "no member of the cluster answers; if most stores are lost, see "
+      "docs/runbooks/lost-majority.md, and if all are, docs/runbooks/salvage.md");
+  for (const auto& [peer, absence] : room_.gate().Absences()) {
+    if (absence.kind() == "node_refused") best = absl::UnavailableError(absence.text());
+  }
   for (const auto& [peer, answer] : room_.AskAll(request, kRebuildCallTimeout)) {
     const auto one =
         answer.ok() ? absl::StatusOr<peer_call::Rebuild>(answer->rebuild()) : answer.status();
@@ -96,27 +107,82 @@ std::optional<StoreRebuild::Progress> StoreRebuild::DiscardObstacle(uint64_t lac
     return Progress{Progress::kRefused,
                     "the disk has no room for both stores",
                     {"node rebuild", {}, {{"discard"}}}};
-  if (HasVerifiedCopy()) return std::nullopt;
-  return Progress{Progress::kVerifying,
-                  "no other node has verified its store yet",
-                  {"cluster scrub", {}, {{"watch"}}}};
+  if (!HasVerifiedCopy())
+    return Progress{Progress::kVerifying,
+                    "no other node has verified its store yet",
+                    {"cluster scrub", {}, {{"watch"}}}};
+  if (is_commanded()) return std::nullopt;
+  // Only a doubt is remembered: the deletion needs a current proof.
+  if (doubt_.empty() || clock_.SinceBoot() >= next_comparison_) {
+    doubt_ = DoubtAboutStores();
+    next_comparison_ = clock_.SinceBoot() + kComparisonInterval;
+  }
+  if (doubt_.empty()) return std::nullopt;
+  return Progress{Progress::kRefused,
+                  format("the disk has no room for both stores, and the old one may have the only "
+                         "copy of some mail ({}); free space, or salvage it first",
+                         doubt_),
+                  {"node rebuild", {}, {{"discard"}}}};
+}
+
+std::string StoreRebuild::DoubtAboutStores() {
+  const auto ask = [this](const peer_call::Request& request) {
+    return room_.AskAll(request, kRebuildCallTimeout);
+  };
+  std::vector<std::string> directories = OldStores(data_dir_);
+  directories.push_back(data_dir_);
+  for (const std::string& directory : directories) {
+    const auto result = CompareStore(directory, ProcessesOfPeers(room_, clock_.SinceBoot()), ask);
+    if (!result.ok()) return std::string(Message(result.status()));
+    if (!result->doubt.empty()) return result->doubt;
+  }
+  return "";
+}
+
+std::optional<StoreRebuild::Progress> StoreRebuild::OwnObstacle(bool discard) {
+  // After the beginning the old store is useless, so a new one must be possible.
+  if (!discard) {
+    const absl::StatusOr<FreeSpace> free = FreeSpaceOf(data_dir_);
+    absl::Status works = free.ok() ? CheckSpaceToOpen(data_dir_, *free) : free.status();
+    if (works.ok()) works = CheckWritable(data_dir_);
+    if (!works.ok()) return Progress{Progress::kDelayed, std::string(Message(works))};
+  }
+  if (const absl::Status same = room_.CheckFormationOfPeers(); !same.ok()) return RefusedWith(same);
+  if (is_commanded()) return std::nullopt;
+  if (const size_t count = KeptStores(data_dir_).size() + OldStores(data_dir_).size();
+      count >= kReplacedStoresMax)
+    return Progress{Progress::kRefused,
+                    format("the node already has {} old stores that may have mail", count),
+                    {"node rebuild"}};
+  // Members send heartbeats only to the address that they know for this node.
+  const auto is_recent = [this](const auto& one) {
+    return clock_.SinceBoot() - one.second.heard < Peers::kSilentAfter;
+  };
+  if (std::ranges::none_of(room_.beats().All(), is_recent))
+    return Progress{Progress::kDelayed,
+                    "the members do not reach this process at the node's address. Stop it if it is "
+                    "a clone, and rebuild it if the node has moved",
+                    {"node rebuild"}};
+  return std::nullopt;
 }
 
 StoreRebuild::Progress StoreRebuild::Step() {
-  if (const absl::Status mounted = CheckMounted(data_dir_);
-      !mounted.ok() && request_.actor().empty())
+  if (const absl::Status mounted = CheckMounted(data_dir_); !mounted.ok() && !is_commanded())
     return {Progress::kRefused, std::string(Message(mounted)), {"node rebuild"}};
   const absl::StatusOr<peer_call::Rebuild> answer = Ask(/*dry_run=*/true);
   if (!answer.ok()) return RefusedWith(answer.status());
   if (answer->state() == peer_call::Rebuild::BEGUN) return {Progress::kBegun};
   const uint64_t needed = answer->store_bytes() + margin_bytes_;
-  const uint64_t free = FreeSpaceOf(data_dir_).value_or(FreeSpace()).bytes;
+  const absl::StatusOr<FreeSpace> space = FreeSpaceOf(data_dir_);
+  if (!space.ok()) return RefusedWith(space.status());
+  const uint64_t free = space->bytes;
   const bool discard = free < needed && (!has_begun_ || DiscardableBytes(data_dir_) > 0);
   if (std::optional<Progress> obstacle = discard ? DiscardObstacle(needed - free) : std::nullopt) {
     if (has_begun_) obstacle->state = Progress::kBegun;
     return *obstacle;
   }
   if (answer->state() == peer_call::Rebuild::POSSIBLE) {
+    if (const auto obstacle = has_begun_ ? std::nullopt : OwnObstacle(discard)) return *obstacle;
     if (const absl::Status begun = Ask(/*dry_run=*/false).status(); !begun.ok())
       return RefusedWith(begun);
     Log(LogLevel::kWarn, "rebuild_began", {{"reason", request_.reason()}});

@@ -29,6 +29,13 @@ def roll_back(node):
     shutil.move(node.directory / "image", node.data)
 
 
+def wait_in_sync(node, nodes):
+    """Until the store names the current processes of its peers. Otherwise a damaged one would be kept."""
+    record = node.data / "store" / "in-sync"
+    started = max(one.socket.stat().st_mtime for one in nodes)
+    wait_until(lambda: record.exists() and record.stat().st_mtime > started, SECONDS, "the store is in sync", 0.3)
+
+
 def rebuild(world, node, fault):
     """With queued mail, and under load."""
     witness = next(one for one in world.cluster.nodes if one is not node)
@@ -37,6 +44,8 @@ def rebuild(world, node, fault):
     loads = cluster_world.Loads(f"r{count}", [witness], pause_seconds=0.8, local_parts=("user",))
     try:
         loads.wait_for(8)
+        if node.process.poll() is None and node.ready():
+            wait_in_sync(node, world.cluster.nodes)
         fault()
         seen = rebuilds.wait_rebuilt(node, witness, count)
     finally:
@@ -44,7 +53,8 @@ def rebuild(world, node, fault):
     expect(any(one["kind"] == "rebuilding" for one in seen), f"the progress in {seen}")
     expect_equal(damage_world.scrub(node)[0], 0, "the scrub of all bodies")
     witness.cli("destination", "resume", "one.test")
-    wait_until(lambda: not list(node.data.glob("before-rebuild-*")), SECONDS, "the old store is deleted")
+    wait_until(lambda: not list(node.data.glob("before-rebuild-*")), SECONDS, "the old store is compared")
+    expect_equal(list(node.data.glob("kept-*")), [], f"kept stores, after\n{node.log_tail(5)}")
     return world.settle(loads.acknowledged(), f"r{count}").line()
 
 
@@ -94,6 +104,7 @@ def the_old_disk_returns_on_the_same_day(world):
 def an_old_image(world):
     node = world.node(3)
     node.apply_policy(policy_extra=ANY_TIME)
+    wait_in_sync(node, world.cluster.nodes)
     node.terminate()
     copy_aside(node)
     node.start()
