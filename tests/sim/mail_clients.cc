@@ -80,14 +80,16 @@ std::string MailClients::MakeContent(uint64_t token) {
     const uint64_t bytes = luck_.OneIn(weather_.largest_in)
                                ? weather_.large_bytes_max
                                : luck_.Below(weather_.large_bytes_max / 10);
-    const std::string line = format("{:x}{:x}\r\n", luck_.Next(), luck_.Next());
+    const uint64_t line_end = luck_.Next();
+    const std::string line = format("{:x}{:x}\r\n", luck_.Next(), line_end);
     content.reserve(bytes + line.size());
     // Large mail has both kinds of piece, and is still large when it is stored.
     FillIncompressibly(token, bytes - bytes / 4, content);
     while (content.size() < bytes) content += line;
   }
   for (uint64_t line = luck_.Below(weather_.lines_max); line > 0; --line) {
-    content += format("{}{:x}\r\n", luck_.OneIn(4) ? "." : "", luck_.Next());
+    const uint64_t text = luck_.Next();
+    content += format("{}{:x}\r\n", luck_.OneIn(4) ? "." : "", text);
   }
   return content;
 }

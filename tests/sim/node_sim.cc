@@ -287,6 +287,10 @@ void NodeSim::DrawRemotes() {
 std::string NodeSim::DrawPolicy() {
   const uint64_t limit = luck_.OneIn(3) ? 20 : luck_.Between(1, 6);
   limit_max_ = std::max(limit_max_, limit);
+  // One draw for each statement: compilers evaluate arguments in different orders.
+  const uint64_t doubt_wait = options_.only_resets ? 0 : luck_.Between(4, 8);
+  const uint64_t expiry = luck_.Between(15, 60);
+  const uint64_t second_wait = luck_.Between(2, 6);
   return format(
       "mail_name: \"relay.test\"\n"
       "retry {{ waits: \"{}s\" waits: \"{}s\" expiry: \"{}s\" null_sender_expiry: \"10m\" }}\n"
@@ -294,8 +298,7 @@ std::string NodeSim::DrawPolicy() {
       "in_doubt {{ wait: \"{}s\" }}\n"
       "replays {{ remember_for: \"15m\" }}\n"
       "limits {{ connections_per_destination_max: {} }}\n",
-      luck_.Between(1, 2), luck_.Between(2, 6), luck_.Between(15, 60),
-      options_.only_resets ? 0 : luck_.Between(4, 8), limit);
+      luck_.Between(1, 2), second_wait, expiry, doubt_wait, limit);
 }
 
 // Where fewer connections are allowed than there are nodes, each uses one when it is cut off
@@ -410,7 +413,8 @@ void NodeSim::CrashOne() {
   HostNode& node = AnyNode();
   if (!node.running()) return StartLater(node);
   if (luck_.OneIn(2)) {
-    node.disk().FailAt(luck_.Below(12), luck_.OneIn(2));
+    const bool takes_effect = luck_.OneIn(2);
+    node.disk().FailAt(luck_.Below(12), takes_effect);
   } else {
     node.Crash();
   }

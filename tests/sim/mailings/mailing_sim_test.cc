@@ -108,7 +108,10 @@ class MailingSim {
     if (!node.running()) return;
     const uint64_t kind = rng_.Below(6);
     if (kind == 0) return network_.CutOrMend();
-    if (kind < 4) return node.host().TransferLeadership(AnyGroup(), AnyNode().id());
+    if (kind < 4) {
+      const NodeId target = AnyNode().id();
+      return node.host().TransferLeadership(AnyGroup(), target);
+    }
     node.Crash();
     loop_.After(absl::Milliseconds(static_cast<int64_t>(rng_.Between(100, 4000))), [&node] {
       if (node.may_start()) node.Start();
