@@ -8,6 +8,8 @@ PROGRAMS = [
 def holdfast_e2e_test(name, quick = False, heavy = False, soak = False, sanitized = False, script = None, args = [], data = [], programs = PROGRAMS, timeout = "long"):
     """A Python script that reports its cases with ops/lib/cases.py. Six such tests run at a time.
 
+    CI runs it if it is `quick` or `sanitized`, or if tests/gate.txt lists it.
+
     Args:
       name: NAME_test runs NAME.py of this package.
       quick: it belongs to `ops/dev test`, and needs only the groups `build` and `quick` in ops/packages.txt.

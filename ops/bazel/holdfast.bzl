@@ -3,11 +3,14 @@
 A directory has one library (holdfast_cc_package) and one test binary (holdfast_cc_package_test). Both find their
 files by glob. docs/design/build-and-tests.md has the reasons.
 
+All macros take `optimize` (optimization.bzl). Its default is 0 for tests and their libraries, otherwise 2.
+
 `--define per_file=node/outbound/delivery` compiles that directory file by file.
 """
 
 load("@package_versions//:system.bzl", "DEBIAN_12")
 load("//ops/bazel/precompiled:rules.bzl", "precompiled_copts", "precompiled_deps")
+load(":optimization.bzl", "optimized_objects")
 
 _WARNINGS = [
     "-Wall",
@@ -21,6 +24,8 @@ _WARNINGS = [
 ]
 
 _GTEST_MAIN = "//ops/bazel:gtest_main"
+
+_BELOW_REPLICATION = ("node/common/", "node/config/", "node/lists/")
 
 def unity_srcs(name, srcs):
     """The `srcs` attribute of target `name`, in which all .cc files are one source.
@@ -44,15 +49,40 @@ def unity_srcs(name, srcs):
         "//conditions:default": [name + "_unity.cc"] + [src for src in srcs if src not in joined],
     })
 
-def _cc_target(rule, name, srcs, copts = None, deps = [], **kwargs):
-    # A precompiled header fits only the options with which it was compiled.
-    if copts == None:
-        # Half of the node includes Asio through other headers, and it costs the other half little.
-        has_asio = "//ops/bazel:asio" in deps or native.package_name().startswith(("node/", "tests/sim"))
-        header = ("asio" if has_asio else "common") + ("_gtest" if _GTEST_MAIN in deps else "")
-        copts = precompiled_copts(header) + (["-DBOOST_ASIO_NO_DEPRECATED"] if has_asio else [])
-        deps = deps + precompiled_deps(header)
-    rule(name = name, srcs = unity_srcs(name, srcs), copts = _WARNINGS + copts, deps = deps, **kwargs)
+def _precompiled_header(deps):
+    """The largest header of ops/bazel/precompiled that suits a target of this package."""
+    package = native.package_name() + "/"
+    is_test = _GTEST_MAIN in deps
+    if not package.startswith(("node/", "tests/sim/")) or package.startswith(_BELOW_REPLICATION):
+        header = "asio" if "//ops/bazel:asio" in deps else "common"
+    elif is_test:
+        header = "node"
+    elif package.startswith("node/replication/"):
+        header = "common"
+    else:
+        header = "admin" if "//proto:admin_stubs" in deps or "//ops/bazel:grpc" in deps else "node"
+    return header + ("_gtest" if is_test else "")
+
+def _cc_target(rule, name, srcs, optimize = None, copts = [], deps = [], **kwargs):
+    if optimize == None:
+        optimize = 0 if rule == native.cc_test or kwargs.get("testonly") else 2
+    srcs = unity_srcs(name, srcs)
+    if optimize and rule != native.cc_library:
+        optimized_objects(
+            name = name + "_objects",
+            testonly = rule == native.cc_test or kwargs.get("testonly"),
+            tags = ["manual"],
+            deps = deps,
+        )
+        srcs = srcs + select({"//ops/bazel:optimised": [name + "_objects"], "//conditions:default": []})
+    header = _precompiled_header(deps)
+    rule(
+        name = name,
+        srcs = srcs,
+        copts = _WARNINGS + precompiled_copts(header, optimize) + copts,
+        deps = deps + precompiled_deps(header, optimize),
+        **kwargs
+    )
 
 def holdfast_cc_library(name, srcs = [], **kwargs):
     """A library of the files that it names."""

@@ -1,16 +1,23 @@
-"""proto3 files to C++ by the system's protoc: a genrule and a library. Generated code is exempt from -Werror."""
+"""proto3 files to C++ by the system's protoc: a genrule and a library. Generated code is exempt from -Werror
+and UBSan, and has no line numbers.
+"""
 
 load("//ops/bazel/precompiled:rules.bzl", "precompiled_copts", "precompiled_deps")
 load(":holdfast.bzl", "unity_srcs")
 
-def holdfast_proto(name, deps = [], grpc = False, admin = True, visibility = None):
+_COPTS = ["-w", "-g0", "-fno-sanitize=undefined"]
+
+def holdfast_proto(name, deps = [], grpc = False, admin = True, optimize = 0, reflective = False, visibility = None):
     """Compiles the messages of NAME.proto. `deps` are names of other targets of this macro in the package.
 
     With `grpc`, it also generates the stubs of its services, for holdfast_grpc_stubs to compile.
     Those of the `admin` API check the size of requests (proto/request_limits.h).
+
+    optimization.bzl describes `optimize`. `reflective` messages are parsed, written and copied by the Protobuf
+    library, which is several times slower than generated code, but halves the time to compile them.
     """
     outs = [name + ".pb.h", name + ".pb.cc"]
-    cmd = "protoc -I. --cpp_out=$(GENDIR) $(location " + name + ".proto)"
+    cmd = "protoc -I. --cpp_out=%s$(GENDIR) $(location %s.proto)" % ("code_size:" if reflective else "", name)
 
     # The option with which our own methods declare their role.
     access = ["access"] if native.package_name() == "proto" else []
@@ -34,18 +41,18 @@ def holdfast_proto(name, deps = [], grpc = False, admin = True, visibility = Non
         name = name,
         srcs = [name + ".pb.cc"],
         hdrs = [name + ".pb.h"],
-        copts = ["-w"] + precompiled_copts("common"),
+        copts = _COPTS + precompiled_copts("common", optimize),
         visibility = visibility,
-        deps = [":" + d for d in deps] + ["//ops/bazel:protobuf"] + precompiled_deps("common"),
+        deps = [":" + d for d in deps] + ["//ops/bazel:protobuf"] + precompiled_deps("common", optimize),
     )
 
-def holdfast_grpc_stubs(name, protos, deps = [], visibility = None):
+def holdfast_grpc_stubs(name, protos, deps = [], optimize = 0, visibility = None):
     """Compiles the gRPC stubs of `protos`, which are targets of holdfast_proto in the package, as one unit."""
     native.cc_library(
         name = name,
         srcs = unity_srcs(name, [proto + ".grpc.pb.cc" for proto in protos]),
         hdrs = [proto + ".grpc.pb.h" for proto in protos],
-        copts = ["-w"] + precompiled_copts("common"),
+        copts = _COPTS + precompiled_copts("common", optimize),
         visibility = visibility,
-        deps = [":" + proto for proto in protos] + ["//ops/bazel:grpc"] + deps + precompiled_deps("common"),
+        deps = [":" + proto for proto in protos] + ["//ops/bazel:grpc"] + deps + precompiled_deps("common", optimize),
     )

@@ -97,7 +97,8 @@ def main() -> int:
     parser.add_argument("--programs", type=pathlib.Path, default=ROOT / "build/bin", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if os.geteuid() != 0:
-        parser.error("building the image needs root; run: ops/dev build && sudo HOLDFAST_BIN=build/bin ops/dev image")
+        parser.error("building the image needs root; run: "
+                     "ops/dev build --release && sudo HOLDFAST_BIN=build/bin ops/dev image")
     try:
         with tempfile.TemporaryDirectory(prefix="holdfast-image-") as work:
             build(options, pathlib.Path(work))

@@ -204,7 +204,7 @@ def run(name: str, options: argparse.Namespace) -> int:
     try:
         # netns.enter() restarts this script after the build, where it cannot reach the Bazel server.
         if not os.environ.get("HOLDFAST_BIN") and not netns.inside() and not bench_pair.side():
-            subprocess.run([BAZEL, "build", "--config=opt", *measurement.targets], cwd=harness.ROOT, check=True)
+            subprocess.run([BAZEL, "build", "--config=release", *measurement.targets], cwd=harness.ROOT, check=True)
         if measurement.rows and options.at_once and not bench_pair.side():
             released.programs(bench_rows.RELEASE)
             return bench_pair.run(sys.argv)

@@ -58,7 +58,14 @@ def without_the_registry():
         expect(code == 1 and "npm registry" in said and "bazel build" not in said, said)
 
 
+def what_ships_is_optimized():
+    for command in (["build", "--release"], ["install"], ["package"], ["image"]):
+        _, said = dev('ID=debian\nVERSION_ID="12"', *command, bazel='echo bazel "$@"; exit 1')
+        expect("bazel build --config=release" in said, said)
+
+
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [("other systems are refused at once", other_systems_are_refused),
                                   ("without the npm registry, only a build goes on", without_the_registry),
+                                  ("what ships is optimized", what_ships_is_optimized),
                                   ("each release gets its packages", each_release_gets_its_packages)]))

@@ -6,11 +6,13 @@ The repository also tells whether the system is Debian 12.
 
 # GoogleTest is left out: it is installed after the first build, which would be repeated.
 _PACKAGES = [
+    "clang-19",
     "libabsl-dev",
     "libboost1.81-dev",
     "libboost1.83-dev",
     "libc6-dev",
     "libfmt-dev",
+    "libgrpc++-dev",
     "libprotobuf-dev",
     "libstdc++6",
     "linux-libc-dev",

@@ -1,58 +1,87 @@
-"""Precompiled headers of system libraries, for g++ and clang. docs/design/build-and-tests.md has the reasons."""
+"""Precompiled headers, for clang and g++. docs/design/build-and-tests.md has the reasons."""
 
 load("@bazel_tools//tools/build_defs/cc:action_names.bzl", "CPP_COMPILE_ACTION_NAME")
 load("@bazel_tools//tools/cpp:toolchain_utils.bzl", "find_cpp_toolchain")
+load("//ops/bazel:optimization.bzl", "select_by_level")
 
-def precompiled_copts(name):
-    """The `copts` of a target that uses the header `name` of this package."""
-    return ["-include", "$(BINDIR)/ops/bazel/precompiled/%s.h" % name] + select({
+def _variant(name, level):
+    return name + ("_optimized" if level else "")
+
+def precompiled_copts(name, optimize):
+    """The `copts` of a target that uses the header `name` of this package, including its optimization level."""
+    return select_by_level(optimize, [
+        ["-O%d" % level, "-include", "$(BINDIR)/ops/bazel/precompiled/%s.h" % _variant(name, level)]
+        for level in range(3)
+    ]) + select({
         "//ops/bazel/precompiled:ubsan": ["-fsanitize-ignorelist=ops/bazel/precompiled/ubsan_ignorelist.txt"],
         "//conditions:default": [],
     })
 
-def precompiled_deps(name):
-    """The `deps` that belong to precompiled_copts(name)."""
-    return ["//ops/bazel/precompiled:" + name]
+def precompiled_deps(name, optimize):
+    """The `deps` that belong to precompiled_copts(name, optimize)."""
+    return select_by_level(optimize, [["//ops/bazel/precompiled:" + _variant(name, level)] for level in range(3)])
 
-def _precompiled_header_impl(ctx):
+# Clones share the disk cache, so the file must contain no times, and only paths relative to -isysroot (.bazelrc).
+_CLANG_OPTIONS = '-fpch-instantiate-templates -Xclang -fno-pch-timestamp --relocatable-pch -isysroot /proc/self/cwd'
+
+# Lists the inputs that the compiler did not read, so that an edit to one of them does not repeat the action.
+_COMMAND = """set -e
+PWD=/proc/self/cwd "$@" {options} -xc++-header {header} -o {compiled} -MD -MF {unused}.d
+tr ' ' '\\n' < {unused}.d | sed 's,^[.]/,,' | sort -u | comm -13 - <(sort {offered}) > {unused}
+rm {unused}.d
+"""
+
+def _compiler_command(ctx):
     toolchain = find_cpp_toolchain(ctx)
     features = cc_common.configure_features(ctx = ctx, cc_toolchain = toolchain)
     compiler = cc_common.get_tool_for_action(feature_configuration = features, action_name = CPP_COMPILE_ACTION_NAME)
-    flags = cc_common.get_memory_inefficient_command_line(
+    return [compiler] + cc_common.get_memory_inefficient_command_line(
         feature_configuration = features,
         action_name = CPP_COMPILE_ACTION_NAME,
         variables = cc_common.create_compile_variables(
             cc_toolchain = toolchain,
             feature_configuration = features,
+            quote_include_directories = depset([".", ctx.bin_dir.path]),
             user_compile_flags = ctx.fragments.cpp.copts + ctx.fragments.cpp.cxxopts + ctx.attr.copts,
             use_pic = ctx.var["COMPILATION_MODE"] != "opt",
         ),
     )
 
+def _precompiled_header_impl(ctx):
     # Given `-include NAME.h`, both compilers prefer NAME.h.gch.
-    header = ctx.actions.declare_file(ctx.label.name + ".h")
-    compiled = ctx.actions.declare_file(header.basename + ".gch")
-    ctx.actions.write(header, "".join(["#include <%s>\n" % name for name in ctx.attr.headers]))
-
-    command = '"$@" -xc++-header {header} -o {compiled}'
-    if "clang" in compiler:
-        # From standard input, because clang would record the file's absolute path, and clones share the disk cache.
-        command = 'cat {header} | "$@" -fpch-instantiate-templates -Xclang -fno-pch-timestamp -xc++-header - -o {compiled}'
-    ctx.actions.run_shell(
-        inputs = [header, ctx.file._versions],
-        outputs = [compiled],
-        command = command.format(header = header.path, compiled = compiled.path),
-        arguments = [compiler] + flags,
+    header, compiled, offered, unused = [
+        ctx.actions.declare_file(ctx.label.name + suffix)
+        for suffix in (".h", ".h.gch", ".offered", ".unused")
+    ]
+    of_deps = depset(transitive = [dep[CcInfo].compilation_context.headers for dep in ctx.attr.deps])
+    ours = [file for file in of_deps.to_list() if file.owner.package != ctx.label.package]
+    ctx.actions.write(header, "".join(['#include "%s"\n' % name for name in ctx.attr.headers]))
+    ctx.actions.write(offered, "".join([file.path + "\n" for file in ours]))
+    command = _compiler_command(ctx)
+    script = _COMMAND.format(
+        options = _CLANG_OPTIONS if "clang" in command[0] else "",
+        header = header.path,
+        compiled = compiled.path,
+        offered = offered.path,
+        unused = unused.path,
+    )
+    ctx.actions.run(
+        inputs = [header, offered, ctx.file._versions] + ours,
+        outputs = [compiled, unused],
+        unused_inputs_list = unused,
+        executable = "/bin/bash",
+        arguments = ["-c", script, "precompile"] + command,
         use_default_shell_env = True,
         progress_message = "Precompiling " + header.short_path,
     )
-    inputs = depset([header, compiled, ctx.file._ignorelist])
+    inputs = depset([header, compiled, ctx.file._ignorelist] + ours)
     return [CcInfo(compilation_context = cc_common.create_compilation_context(headers = inputs))]
 
-precompiled_header = rule(
+_precompiled_header = rule(
     implementation = _precompiled_header_impl,
     attrs = {
-        "headers": attr.string_list(doc = "System headers, as they stand between angle brackets."),
+        "headers": attr.string_list(doc = "As an #include names them."),
+        "deps": attr.label_list(providers = [CcInfo], doc = "The targets of our own headers. They are not linked."),
         "copts": attr.string_list(doc = "Options and defines that all its users have, beside those of .bazelrc."),
         "_cc_toolchain": attr.label(default = "@bazel_tools//tools/cpp:current_cc_toolchain"),
         "_ignorelist": attr.label(default = ":ubsan_ignorelist.txt", allow_single_file = True),
@@ -61,3 +90,8 @@ precompiled_header = rule(
     fragments = ["cpp"],
     toolchains = ["@bazel_tools//tools/cpp:toolchain_type"],
 )
+
+def precompiled_header(name, **kwargs):
+    """Two variants, each built on demand: optimized and unoptimized code cannot share a precompiled header."""
+    for level in (0, 2):
+        _precompiled_header(name = _variant(name, level), copts = ["-O%d" % level], tags = ["manual"], **kwargs)
