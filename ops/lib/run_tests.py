@@ -1,4 +1,4 @@
-"""Builds and runs the quick tests, or with --extended all others. CI runs both.
+"""Runs the quick tests, with --extended those of CI, or with --all every test outside `ops/dev soak`.
 
 Each test is printed as it finishes, also into build/test.log or build/test-extended.log. The last line is
 `N passed, N failed`, and counts cases. Seeds are fixed; `ops/dev soak` tries fresh ones.
@@ -24,8 +24,8 @@ from test_tiers import Step, Target
 
 EXPENSIVE_SHOWN = 20
 PROCESS_TEST_CPU_SECONDS_MAX = 60
-# From an empty cache on two cores: 65 minutes for both.
-QUICK_MINUTES_MAX, EXTENDED_MINUTES_MAX = 25, 40
+# From an empty cache on two cores.
+MINUTES_MAX = {"quick": 25, "extended": 45, "all": 90}
 
 
 class Run:
@@ -40,6 +40,10 @@ class Run:
         self._tests: list[Result] = []
         self._warnings: list[str] = []
         self._background: list[subprocess.Popen[str]] = []
+
+    @property
+    def failed(self) -> bool:
+        return any(step.failed for step in self._steps)
 
     def say(self, text: str) -> None:
         with self._lock:
@@ -84,14 +88,17 @@ class Run:
         labels = [label for step in steps if step.config == config for label in step.labels(self.targets)]
         self.build(f"build ({config})", config, labels, background=background)
 
-    def test(self, step: Step) -> None:
+    def test(self, step: Step, repeat: int | None = None) -> None:
         labels = step.labels(self.targets)
         if not labels:
             return
         process_tests = {target.label for target in self.targets if target.has("e2e")}
+        flags = [f"--jobs={step.jobs}", f"--local_test_jobs={step.jobs}"]
+        if repeat:
+            flags += [f"--runs_per_test={repeat}", "--nocache_test_results"]
         done = set()
         with Bazel(step.config, self.say) as bazel, self._step(step.name, bazel) as total:
-            for result in bazel.test(labels, f"--jobs={step.jobs}", f"--local_test_jobs={step.jobs}"):
+            for result in bazel.test(labels, *flags):
                 done.add(result.name)
                 self.say(f"[{len(done)}/{len(labels)}] {result.line()}")
                 total.passed += result.passed
@@ -129,79 +136,116 @@ class Run:
         return 1 if failed or not passed else 0
 
 
-def run_steps(run: Run, steps: tuple[Step, ...]) -> None:
+@contextlib.contextmanager
+def cpu_load() -> Iterator[None]:
+    """Keeps half of the cores busy. The load also ends if this process is killed."""
+    spin = [sys.executable, "-c", f"import os\nwhile os.getppid() == {os.getpid()}: pass"]
+    with contextlib.ExitStack() as stack:
+        for _ in range(max(1, len(os.sched_getaffinity(0)) // 2)):
+            stack.callback(stack.enter_context(subprocess.Popen(spin)).kill)
+        yield
+
+
+def run_steps(run: Run, steps: tuple[Step, ...], repeat: int | None = None) -> None:
     for step in steps:
         run.build_steps((step,), step.config)
-        run.test(step)
+        with cpu_load() if repeat else contextlib.nullcontext():
+            run.test(step, repeat)
 
 
-def run_quick(run: Run) -> str:
-    """Returns what it left out."""
+def check_sources(run: Run) -> None:
     run.command("format, layers, sizes", sys.executable, "ops/lint/tidy.py")
     run.command("declared dependencies", sys.executable, "ops/lint/layering.py")
     # Also the targets that no test depends on, such as benchmarks.
     run.build("analysis of all targets", "opt", ["//..."], "--nobuild", "--build_manual_tests")
+
+
+def run_quick(run: Run) -> str:
+    """Returns what it left out."""
+    check_sources(run)
     run_steps(run, test_tiers.QUICK)
     others = [target for target in run.targets if not target.quick]
     processes = sum(target.has("e2e") for target in others)
     return (f"{processes} process tests, {len(others) - processes} other test targets, the sanitizers, the linters and "
-            "the documentation site. `ops/dev test --extended` runs them.")
+            "the documentation site. `ops/dev test --all` runs them.")
 
 
-def run_extended(run: Run, oracle: str | None) -> str:
+def run_extended(run: Run, steps: tuple[Step, ...], oracle: str | None, omitted: int) -> str:
     """Returns what it left out. Work without time limits runs beside the tests, at the lowest priority."""
-    steps = test_tiers.EXTENDED
-    # The linters cannot use Bazel while it runs tests.
-    run.command("generated headers", "ops/dev", "ide")
-    if oracle:
-        run.command("etcd-io/raft's scripts", "ops/dev", "oracle", "--scripts", oracle, has_cases=True)
+    check_sources(run)
+    run.command("flake8, mypy", sys.executable, "ops/lint/linters.py", "--only=python")
     run.command("Biome", "ops/dev", "console", "lint")
     run.command("documentation site", "ops/dev", "docs")
+    # clang-tidy cannot use Bazel while it runs tests.
+    run.command("generated headers", "ops/dev", "ide")
+    if not run.failed:
+        run.build_steps(steps, "opt")
+    if run.failed:
+        return "all tests, because a check or the build failed."
     background = concurrent.futures.ThreadPoolExecutor(1)
     try:
         builds = {config: background.submit(run.build_steps, steps, config, True) for config in ("asan", "tsan")}
-        linters = background.submit(run.command, "clang-tidy, flake8, mypy", sys.executable, "ops/lint/linters.py",
-                                    "--prepared", background=True)
-        run.build_steps(steps, "opt")
+        linter = background.submit(run.command, "clang-tidy", sys.executable, "ops/lint/linters.py", "--only=c++",
+                                   "--prepared", background=True)
+        if oracle:
+            run.command("etcd-io/raft's scripts", "ops/dev", "oracle", "--scripts", oracle, has_cases=True)
         for step in steps:
             if step.config in builds:
                 builds[step.config].result()
             run.test(step)
-        linters.result()
+        linter.result()
     finally:
         background.shutdown(wait=False, cancel_futures=True)
         run.interrupt()
-    return ("the quick tests (`ops/dev test`), " + ("" if oracle else "other projects' test data (--oracle DIR), ")
+    return ((f"{omitted} process tests (`ops/dev test --all`), " if omitted else "")
+            + ("" if oracle else "other projects' test data (--oracle DIR), ")
             + "long and randomized tests (`ops/dev soak`).")
 
 
-def main() -> int:
+def make_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="ops/dev test", description=__doc__)
     parser.add_argument("names", nargs="*", metavar="NAME",
-                        help="only these tests, of either tier: a directory, a file or a name such as bulk/webhooks")
-    parser.add_argument("--extended", action="store_true",
-                        help="sanitizers, linters and the other process tests; with NAME, unit tests use sanitizers")
+                        help="only these tests, of any tier: a directory, a file or a name such as bulk/webhooks")
+    tiers = parser.add_mutually_exclusive_group()
+    tiers.add_argument("--extended", dest="tier", action="store_const", const="extended", default="quick",
+                       help="what CI runs: linters, unit tests with sanitizers, the process tests of tests/gate.txt")
+    tiers.add_argument("--all", dest="tier", action="store_const", const="all",
+                       help="also the other process tests, and the quick unit tests without sanitizers")
+    parser.add_argument("--repeat", type=int, metavar="N", help="run the named tests N times, beside a CPU load")
     parser.add_argument("--oracle", metavar="DIR", help="directory of other projects' test data: see CONTRIBUTING.md")
+    return parser
+
+
+def main() -> int:
+    parser = make_parser()
     options = parser.parse_args()
+    if options.repeat is not None and (options.repeat < 1 or not options.names):
+        parser.error("--repeat needs the name of a test and a count of at least 1")
     if options.oracle:
         if not os.path.isdir(options.oracle):
             parser.error(f"--oracle: {options.oracle} is not a directory")
         os.environ["HOLDFAST_ORACLE"] = os.path.abspath(options.oracle)
     try:
-        targets = test_tiers.select(list_targets(), options.names)
+        targets = selected = test_tiers.select(list_targets(), options.names)
+        if options.tier == "extended" and not options.names:
+            targets = test_tiers.gate(selected, (ROOT / "tests/gate.txt").read_text())
     except LookupError as error:
         parser.error(str(error))
-    if options.extended or options.names and not all(target.quick for target in targets):
+    quick = options.tier == "quick"
+    if not quick or options.names and not all(target.quick for target in targets):
         subprocess.run(["ops/dev", "setup", "test"], cwd=ROOT, check=True)
+    steps = test_tiers.ALL if options.tier == "all" else test_tiers.EXTENDED
     (ROOT / "build").mkdir(exist_ok=True)
-    with open(ROOT / "build" / ("test-extended.log" if options.extended else "test.log"), "w") as log:
+    with open(ROOT / "build" / ("test.log" if quick else "test-extended.log"), "w") as log:
         run = Run(targets, log)
         if options.names:
-            run_steps(run, test_tiers.NAMED_EXTENDED if options.extended else test_tiers.NAMED)
+            run_steps(run, test_tiers.NAMED if quick else steps, options.repeat)
             left_out = "all tests with other names."
+        elif quick:
+            left_out = run_quick(run)
         else:
-            left_out = run_extended(run, options.oracle) if options.extended else run_quick(run)
-        return run.finish(EXTENDED_MINUTES_MAX if options.extended else QUICK_MINUTES_MAX, left_out)
+            left_out = run_extended(run, steps, options.oracle, len(selected) - len(targets))
+        return run.finish(MINUTES_MAX[options.tier], left_out)
 
 
 if __name__ == "__main__":

@@ -52,7 +52,7 @@ def every_target_runs_at_most_once_in_each_build():
     tags = ("e2e", "quick", "heavy", "noasan", "sanitized", "tsan")
     for label, compiled, *chosen in itertools.product(("//base:x", "//new:x"), *[(False, True)] * (len(tags) + 1)):
         target = Target(label, frozenset(itertools.compress(tags, chosen)), compiled)
-        for steps in (test_tiers.QUICK + test_tiers.EXTENDED, test_tiers.NAMED, test_tiers.NAMED_EXTENDED):
+        for steps in (test_tiers.EXTENDED, test_tiers.ALL, test_tiers.NAMED):
             builds = [step.config for step in steps if step.takes(target)]
             expect(builds and len(builds) == len(set(builds)), f"{target} runs in {builds}")
 
@@ -71,7 +71,19 @@ def names_select_whole_components():
     raise cases.CaseFailed("a name that means no test was accepted")
 
 
+def the_gate_omits_only_unlisted_process_tests():
+    targets = [Target("//a:unit_test"), Target("//a:quick_test", frozenset({"e2e", "quick"})),
+               *(Target(label, frozenset({"e2e"})) for label in ("//a:listed_test", "//a:other_test"))]
+    expect_equal(test_tiers.gate(targets, "# a/other\n\na/listed  why\n"), targets[:3], "the gate")
+    try:
+        test_tiers.gate(targets, "a/renamed  why\n")
+    except LookupError as error:
+        return str(error)
+    raise cases.CaseFailed("a line that means no test was accepted")
+
+
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(case.__name__.replace("_", " "), case) for case in (
         a_target_without_cases_fails, a_crash_after_the_count_fails, skipped_cases_are_named, cpu_time_is_read,
-        failures_are_repeated, every_target_runs_at_most_once_in_each_build, names_select_whole_components)]))
+        failures_are_repeated, every_target_runs_at_most_once_in_each_build, names_select_whole_components,
+        the_gate_omits_only_unlisted_process_tests)]))

@@ -1,4 +1,4 @@
-"""Which tests `ops/dev test` and `ops/dev test --extended` run, in which build, and how many at a time."""
+"""Which tests each tier of `ops/dev test` runs, in which build, and how many at a time."""
 
 import dataclasses
 import re
@@ -43,19 +43,20 @@ class Step:
 
 # Process tests mostly wait for timers, so six fit on two cores.
 QUICK = (Step("unit tests, quick process tests", "opt", 6, lambda one: one.quick),)
+# Unit tests are compiled only with the sanitizers.
 EXTENDED = (
-    Step("process tests", "opt", 6, lambda one: one.optimised_only and not one.quick and not one.heavy),
-    Step("heavy process tests, simulations", "opt", 2, lambda one: one.optimised_only and not one.quick and one.heavy),
+    Step("process tests", "opt", 6, lambda one: one.optimised_only and not one.heavy),
+    Step("heavy process tests, simulations", "opt", 2, lambda one: one.optimised_only and one.heavy),
     Step("unit tests and holdfastd, ASan and UBSan", "asan", 3, lambda one: not one.optimised_only),
     Step("threaded code, TSan", "tsan", 2, lambda one: one.has("tsan")),
 )
+ALL = (Step("unit tests, optimised", "opt", 6, lambda one: one.quick and not one.optimised_only), *EXTENDED)
 # For tests that were asked for by name, whatever their tier.
 NAMED = (
     Step("tests", "opt", 6, lambda one: not one.heavy and not one.has("sanitized")),
     Step("heavy tests", "opt", 2, lambda one: one.heavy and not one.has("sanitized")),
     Step("holdfastd, ASan and UBSan", "asan", 2, lambda one: one.has("sanitized")),
 )
-NAMED_EXTENDED = (Step("quick process tests", "opt", 6, lambda one: one.optimised_only and one.quick), *EXTENDED)
 
 
 def _as_path(text: str) -> str:
@@ -83,3 +84,17 @@ def select(targets: list[Target], names: list[str]) -> list[Target]:
             raise LookupError(f"no test matches '{name}'; name a directory or a test, such as smtp or bulk/webhooks")
         found |= meant
     return [target for target in targets if target in found]
+
+
+def gate(targets: list[Target], listing: str) -> list[Target]:
+    """`targets` without the process tests that CI leaves out. `listing` is the text of tests/gate.txt.
+
+    Raises LookupError for a line that does not mean exactly one test."""
+    listed = set()
+    for name in re.findall(r"^[^#\s]+", listing, re.M):
+        meant = [target for target in targets if _as_path(target.label).endswith(_as_path(name))]
+        if len(meant) != 1:
+            raise LookupError(f"tests/gate.txt: '{name}' matches {len(meant)} tests instead of one")
+        listed.add(meant[0])
+    return [target for target in targets if not target.has("e2e") or target.has("quick", "sanitized")
+            or target in listed]

@@ -50,13 +50,15 @@ def check_python(root: pathlib.Path, module: str, files: list[str]) -> list[str]
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--prepared", action="store_true", help="`ops/dev ide` has run: do not wait for Bazel")
+    parser.add_argument("--only", choices=("python", "c++"), help="the linters of one language")
     options = parser.parse_args()
     young, findings = young_files(tracked("*.cc", "*.h", "*.py"), (ROOT / OLD_FILES).read_text().splitlines())
     python = [path for path in young if path.endswith(".py")]
-    findings += check_python(ROOT, "flake8", python)
-    programs = [path for path in python if not is_test(path) and not path.endswith("_test.py")]
-    findings += check_python(ROOT, "mypy", programs)
-    findings += clang_tidy.check_all(set(young) - set(python), options.prepared)
+    if options.only != "c++":
+        programs = [path for path in python if not is_test(path) and not path.endswith("_test.py")]
+        findings += check_python(ROOT, "flake8", python) + check_python(ROOT, "mypy", programs)
+    if options.only != "python":
+        findings += clang_tidy.check_all(set(young) - set(python), options.prepared)
     for finding in findings:
         print(finding)
     print(f"linters: {len(young)} files younger than 0.1.0, {len(findings)} findings")
