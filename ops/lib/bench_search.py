@@ -131,7 +131,7 @@ def send(node: harness.Node, numbers: range) -> list[Mail]:
 def search_sent(count: int, runs: int) -> None:
     with sink_module.Sink() as sink:
         options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, policy_extra="keep_subjects: true\n",
-                                      expiry="1d")
+                                      expiry="1d", steady_leaders=False)
         with cluster_module.Cluster(3, options) as cluster:
             cluster.start()
             cluster.wait_spread()

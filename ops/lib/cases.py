@@ -14,6 +14,8 @@ import traceback
 
 # A busy machine may take long for what is to be done, but something of it is done within this time.
 STILL_SECONDS = 60.0
+# A wait that takes longer has hung, however busy the machine is.
+HANG_SECONDS = 120.0
 
 
 class CaseFailed(Exception):
@@ -97,7 +99,13 @@ def main(about, all_cases):
 
 
 def wait_until(condition, seconds, what, poll=0.05):
-    """Waits until condition() is true and returns its value; CaseFailed after `seconds`."""
+    """Waits until condition() is true and returns its value. This detects a hang, and says nothing about speed:
+    CaseFailed after HANG_SECONDS, or after `seconds` for work that takes longer."""
+    return expect_within(condition, max(seconds, HANG_SECONDS), what, poll)
+
+
+def expect_within(condition, seconds, what, poll=0.05):
+    """As wait_until(), for a deadline that is part of the check: CaseFailed after `seconds`."""
     deadline = time.monotonic() + seconds
     while True:
         value = condition()

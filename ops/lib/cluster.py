@@ -7,6 +7,7 @@ with Cluster(3, harness.NodeOptions(routes=...)) as cluster:
 """
 
 import dataclasses
+import time
 
 import cases
 import harness
@@ -17,9 +18,7 @@ FORM_SECONDS = 60.0
 SPREAD_SECONDS = 180.0
 COMPARE_SECONDS = 60.0
 QUEUE_GROUPS = 12
-# Fields of harness.NodeOptions with which a group stays where transfer() has put it, also on a busy machine.
-STEADY_LEADERS = {"overload": harness.NodeOptions.overload.replace('"12s"', '"1h"'),
-                  "timers": {"election_min": "3s", "election_max": "6s"}}
+BALANCE_SECONDS = 15.0  # By then the nodes have moved every group that they may move.
 NO_REBUILDS = "rebuild { automatic: false }"  # For NodeOptions.policy_extra.
 
 
@@ -40,6 +39,16 @@ def cluster_lines(number, port, peers, cluster_id, join=False):
             f"plain_text_on_loopback: true cluster_id: \"{cluster_id}\"{text}{' join: true' if join else ''} }}\n")
 
 
+def is_steady(options: harness.NodeOptions) -> bool:
+    return options.steady_leaders and not options.defaults
+
+
+def with_steady_leaders(options: harness.NodeOptions) -> harness.NodeOptions:
+    """A test's own timers and move interval stay."""
+    return dataclasses.replace(options, overload=options.overload.replace('"12s"', '"1h"'),
+                               timers={"election_min": "3s", "election_max": "6s", **options.timers})
+
+
 class Cluster:
     """Nodes 1..count, each with its directory; nodes[i] has node_id i + 1. `via`: see direct() and proxy.py."""
 
@@ -56,7 +65,8 @@ class Cluster:
         known = self.known_to_joiner() if join else self.ports
         others = {other: self.via(number, other, self.ports[other]) for other in known if other != number}
         extra = cluster_lines(number, self.ports[number], others, self.cluster_id, join)
-        return self.make_node(dataclasses.replace(self.options, node_extra=self.options.node_extra + extra))
+        options = with_steady_leaders(self.options) if is_steady(self.options) else self.options
+        return self.make_node(dataclasses.replace(options, node_extra=options.node_extra + extra))
 
     def known_to_joiner(self):
         """The nodes that the node file of one who joins names."""
@@ -119,15 +129,58 @@ class Cluster:
         return counts.get(0, 0) == 0 and len(counts) == running and \
             max(counts.values()) - min(counts.values()) <= 1
 
+    def _away(self):
+        """{queue group: its home node} for those that another node leads, or none."""
+        return {int(one["group"]): int(one["home_node_id"]) for one in self.status()["groups"]
+                if int(one.get("group", 0)) != 0 and int(one.get("leader_node_id", 0)) != int(one["home_node_id"])}
+
+    def _wait_placed(self, placed, seconds, what):
+        """With steady leaders, the nodes move a group only once, so a second move has to be requested."""
+        request_from = time.monotonic() + BALANCE_SECONDS
+
+        def look():
+            if placed():
+                return True
+            if is_steady(self.options) and time.monotonic() > request_from and self.running() == self.nodes:
+                for group, home in self._away().items():
+                    self.nodes[0].cli("cluster", "transfer", "--group", str(group), "--to", str(home), check=False)
+            return False
+        cases.wait_until(look, seconds, what, poll=0.2)
+
     def wait_spread(self, seconds=SPREAD_SECONDS):
-        cases.wait_until(self.spread, seconds, lambda: f"leaders spread evenly: {self.led()}", poll=0.2)
+        self._wait_placed(self.spread, seconds, lambda: f"leaders spread evenly: {self.led()}")
 
     def wait_home(self, seconds=SPREAD_SECONDS):
         """Each queue group is led by its home node. After wait_spread(), groups may still be moving there."""
-        def away():
-            return [one["group"] for one in self.status()["groups"] if int(one.get("group", 0)) != 0
-                    and int(one.get("leader_node_id", 0)) != (int(one["group"]) - 1) % len(self.nodes) + 1]
-        cases.wait_until(lambda: not away(), seconds, lambda: f"groups {away()} are at home", poll=0.2)
+        self._wait_placed(lambda: not self._away(), seconds, lambda: f"groups are at home: {self._away()}")
+
+    def settle(self) -> None:
+        """Waits until the running nodes agree on running leaders, have the cluster's level in all groups, and have
+        applied and logged all that was committed before. If all nodes run, each group is also at home, so none may
+        be drained."""
+        running = self.running()
+        if running == self.nodes:
+            self.wait_home()
+        committed = [(one["group"], int(one["commit_index"])) for node in running
+                     for one in self.status(node)["groups"]]
+
+        def unsettled() -> list[str]:
+            views = [self.status(node) for node in running]
+            level = max(view["feature_level"] for view in views)
+            found = []
+            for node, view in zip(running, views):
+                applied = {one["group"]: int(one["applied_index"]) for one in node.cli_json("status")["groups"]}
+                checks = {
+                    "entries": all(applied[group] >= index for group, index in committed),
+                    "level": all(one["state_version"] == level for one in view["groups"][1:]),
+                    "leaders": all(one["members"] and one["leader_node_id"] == first["leader_node_id"]
+                                   and one["leader_node_id"] in [other["node_id"] for other in views]
+                                   for one, first in zip(view["groups"], views[0]["groups"]))}
+                found += [f"{name} of node {view['node_id']}" for name, holds in checks.items() if not holds]
+            return found
+        cases.wait_until(lambda: not unsettled(), cases.HANG_SECONDS, lambda: f"settled: {unsettled()}", poll=0.2)
+        for node in running:
+            node.log_text()  # It waits for the thread that writes the log.
 
     def transfer(self, group, number, seconds=30):
         """The node leads the group: it is asked for again while the group has no leader or can't be handed over."""

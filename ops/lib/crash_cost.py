@@ -57,7 +57,8 @@ def crash_once(room: Any, prefix: str) -> dict[str, float]:
 def run(crashes: int) -> None:
     rows = []
     with sink_module.Sink(sink_module.SinkOptions(keep_content=False, late_seconds=REPLY_SECONDS)) as sink:
-        options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait=f"{2 * DOWN_SECONDS}s")
+        options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait=f"{2 * DOWN_SECONDS}s",
+                                      steady_leaders=False)
         with cluster_module.Cluster(3, options) as cluster:
             cluster.start()
             room = failover.Room(cluster, sink)

@@ -236,7 +236,7 @@ def main():
             return demo_keep.run()
         with sink_module.Sink() as sink, sink_module.Sink() as readers:
             routes = {"*": f"[127.0.0.1]:{sink.port}", demo_mailing.DOMAIN: f"[127.0.0.1]:{readers.port}"}
-            node_options = harness.NodeOptions(routes=routes, policy_extra=demo_mailing.POLICY)
+            node_options = harness.NodeOptions(routes=routes, policy_extra=demo_mailing.POLICY, steady_leaders=False)
             mailing = demo_mailing.DemoMailing(readers, options.recipients)
             with cluster_module.Cluster(3, node_options) as cluster:
                 cluster.start()

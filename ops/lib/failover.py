@@ -198,7 +198,8 @@ def main():
     options = parser.parse_args()
     timers = {name: getattr(options, name) for name in ("tick", "heartbeat", "election_min", "election_max")}
     with sink_module.Sink(sink_module.SinkOptions(keep_content=False)) as sink:
-        node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, timers=timers)
+        node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, timers=timers,
+                                           steady_leaders=False)
         with cluster_module.Cluster(3, node_options) as cluster:
             cluster.start()
             cluster.wait_spread()

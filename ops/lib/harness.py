@@ -75,6 +75,11 @@ class NodeOptions:
     # Groups go home after seconds instead of a minute: many cases wait for that.
     overload: str = ("overload { event_loop_lag_max: \"0s\" sync_latency_max: \"0s\" cpu_wait_percent_max: 0 "
                      "move_interval: \"12s\" }\n")
+    # In a cluster.Cluster, a busy machine causes no election, and a group stays where it was moved. Tests of failover
+    # or balancing, the demo, benchmarks and guides turn this off.
+    steady_leaders: bool = True
+    # The product's defaults replace those above: only routes, timers and an `overload` of the test's own are written.
+    defaults: bool = False
     node_extra: str = ""  # More lines of the node file.
     policy_extra: str = ""  # More lines of the policy.
     policy_file: bool = True  # Whether the node file names the policy that is written beside it.
@@ -86,20 +91,26 @@ class NodeOptions:
 
 def node_text(directory, smtp_port, http_port, options):
     timers = " ".join(f"{name}: {text_string(value)}" for name, value in options.timers.items())
+    tuning = ["sessions { io_threads: 2 }",
+              f"storage {{ disk_reserve_bytes: {options.disk_reserve_bytes} body_memtable_bytes: 67108864 }}",
+              f"timing {{ drain_deadline: {text_string(options.drain_deadline)} {timers} }}"]
+    overload = options.overload
+    if options.defaults:
+        tuning = [f"timing {{ {timers} }}"] if timers else []
+        overload = "" if overload == NodeOptions.overload else overload
     return "\n".join([
         f"data_dir: {text_string(str(directory / 'data'))}",
         f"listeners {{ address: \"{options.address}:{smtp_port}\" {options.listener_extra} }}",
         f"http_address: \"{options.address}:{http_port}\"",
         f"policy_file: {text_string(str(directory / 'policy.textproto'))}" if options.policy_file else "",
-        "sessions { io_threads: 2 }",
-        f"storage {{ disk_reserve_bytes: {options.disk_reserve_bytes} body_memtable_bytes: 67108864 }}",
-        f"timing {{ drain_deadline: {text_string(options.drain_deadline)} {timers} }}",
-        options.overload + options.node_extra, ""])
+        *tuning, overload + options.node_extra, ""])
 
 
 def policy_text(options):
     lines = [f"routes {{ destination: {text_string(name)} next_hop: {text_string(hop)} }}"
              for name, hop in options.routes.items()]
+    if options.defaults:
+        return "\n".join([*lines, options.policy_extra, ""])
     waits = " ".join(f"waits: {text_string(wait)}" for wait in options.retry_waits)
     lines.append(f"retry {{ {waits} jitter_percent: 0 expiry: {text_string(options.expiry)} }}")
     lines.append(f"in_doubt {{ wait: {text_string(options.in_doubt_wait)} then: {options.in_doubt_then} }}")
@@ -278,7 +289,7 @@ class Node:
                 return
             for stat in pathlib.Path(f"/proc/{self.process.pid}/task").glob("*/stat"):
                 with contextlib.suppress(OSError, cases.CaseFailed):
-                    cases.wait_until(lambda stat=stat: stat.read_text().split()[1:3] not in (
+                    cases.expect_within(lambda stat=stat: stat.read_text().split()[1:3] not in (
                         ["(hf-log)", "R"], ["(hf-log)", "D"]), 5, "the log is written", poll=0.005)
 
     def log_text(self):

@@ -60,6 +60,7 @@ class Holdfast:
 
     def __init__(self, count: int, options: harness.NodeOptions, more: str = "") -> None:
         self.title = {1: "one node", 3: "three nodes"}.get(count, f"{count} nodes") + more
+        options = dataclasses.replace(options, steady_leaders=False)
         self._owner: Any = harness.Node(options) if count == 1 else cluster.Cluster(count, options)
         self.nodes: list[harness.Node] = [self._owner] if count == 1 else self._owner.nodes
         self.ports = [node.smtp_port for node in self.nodes]

@@ -97,7 +97,8 @@ class SampleCluster:
         return harness.NodeOptions(routes=routes, retry_waits=("3s", "1m", "10m"), expiry="5d",
                                    policy_extra=POLICY + milter,
                                    environment={"SSL_CERT_FILE": self._pem, "HOLDFAST_SUPERVISED": "1"},
-                                   node_extra=f'secrets_key_file: "{key}"\n{resolver}{tls}{node_extra}')
+                                   node_extra=f'secrets_key_file: "{key}"\n{resolver}{tls}{node_extra}',
+                                   steady_leaders=False)
 
     def _cli(self, *arguments: str, text: str | None = None) -> str:
         return str(self.nodes[0].cli(*arguments, input_text=text).stdout)

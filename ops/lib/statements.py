@@ -35,17 +35,17 @@ def wait_for(node: harness.Node, kind: str) -> Concern:
 
 
 def wait_gone(node: harness.Node, kind: str, seconds: float = SECONDS) -> None:
-    cases.wait_until(lambda: not of_kind(node, kind), seconds, lambda: f"the end of {of_kind(node, kind)}", 0.3)
+    cases.expect_within(lambda: not of_kind(node, kind), seconds, lambda: f"the end of {of_kind(node, kind)}", 0.3)
 
 
 def expect_named(healthy: harness.Node, number: int, seconds: float) -> Concern:
-    return dict(cases.wait_until(lambda: about_node(healthy, number), seconds,
-                                 lambda: f"node {number} is named in {concerns(healthy)}", 0.5)[0])
+    return dict(cases.expect_within(lambda: about_node(healthy, number), seconds,
+                                    lambda: f"node {number} is named in {concerns(healthy)}", 0.5)[0])
 
 
 def expect_cleared(healthy: harness.Node, number: int, seconds: float) -> None:
-    cases.wait_until(lambda: not about_node(healthy, number), seconds,
-                     lambda: f"the end of {about_node(healthy, number)}", 0.5)
+    cases.expect_within(lambda: not about_node(healthy, number), seconds,
+                        lambda: f"the end of {about_node(healthy, number)}", 0.5)
 
 
 def claims_tolerance(node: harness.Node, seconds: float, metric: str = "holdfast_failures_tolerated") -> bool:
@@ -62,8 +62,8 @@ def expect_promise_kept(nodes: Sequence[harness.Node], victim: harness.Node, rel
                         seconds: float = SECONDS) -> None:
     """Kills `victim`. `relays` offers a message to a node, and returns whether any such message has arrived."""
     victim.kill()
-    cases.wait_until(lambda: any(relays(node) for node in nodes if node is not victim), seconds,
-                     "mail flows after a failure that the cluster claimed to tolerate", 1)
+    cases.expect_within(lambda: any(relays(node) for node in nodes if node is not victim), seconds,
+                        "mail flows after a failure that the cluster claimed to tolerate", 1)
 
 
 def paste(node: harness.Node, concern: Concern, input_text: str = "") -> None:

@@ -91,7 +91,7 @@ def run(options: argparse.Namespace, machine: str) -> int:
     calm, killed, late = [], [], []
     with holdfast_bench.Sink() as bulk, sink_module.Sink(sink_module.SinkOptions(keep_content=False)) as sink:
         routes = {"*": f"[127.0.0.1]:{sink.port}", DOMAIN: f"[127.0.0.1]:{bulk.port}"}
-        node_options = harness.NodeOptions(routes=routes, connections_per_destination_max=50)
+        node_options = harness.NodeOptions(routes=routes, connections_per_destination_max=50, steady_leaders=False)
         with cluster_module.Cluster(3, node_options) as cluster:
             cluster.start()
             trials = Trials(failover.Room(cluster, sink), bulk, options)

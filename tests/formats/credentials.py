@@ -52,7 +52,8 @@ class Site:
 
     def options(self, level: int = 2, **more: typing.Any) -> harness.NodeOptions:
         """For programs that support at least that feature level."""
-        options = harness.NodeOptions(node_extra=f'resolver {{ forwarders: "127.0.0.1:{self.dns_port}" }}\n', **more)
+        options = harness.NodeOptions(node_extra=f'resolver {{ forwarders: "127.0.0.1:{self.dns_port}" }}\n',
+                                      steady_leaders=False, **more)
         if level >= 2:
             options.listener_extra = "roles: MX roles: SUBMISSION"
             options.environment = {"SSL_CERT_FILE": str(self.folder / "cert.pem")}

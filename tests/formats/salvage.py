@@ -32,7 +32,8 @@ import sink as sink_module
 import smtp_client
 from cases import expect, expect_equal
 
-NOWHERE = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sample.CLOSED_PORT}"}, retry_waits=("1h",), expiry="1000h")
+NOWHERE = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sample.CLOSED_PORT}"}, retry_waits=("1h",), expiry="1000h",
+                              steady_leaders=False)
 SECONDS = 60
 
 

@@ -8,7 +8,6 @@ import subprocess
 import sys
 
 import cases
-import cluster
 import emails
 import harness
 import hosted_world
@@ -176,7 +175,7 @@ def main():
     counter = cases.Cases(options.only)
     brief = 'domain_profiles { name: "brief" expiry: "1s" }'
     with proxy.Network() as network, \
-            hosted_world.World(nodes=3, policy=brief, via=network.via, **cluster.STEADY_LEADERS) as world:
+            hosted_world.World(nodes=3, policy=brief, via=network.via) as world:
         world.load_recipients(USERS)
         counter.run("the recipient list decides on every node", the_list_decides, world)
         counter.run("conflicts with the policy are refused", conflicts_are_refused, world)

@@ -46,8 +46,8 @@ class Host(scripted_smtp.Host):
         return {account.find_id(one.content) for one in self.taken}
 
     def wait_for(self, identities, seconds=SECONDS):
-        cases.wait_until(lambda: self.ids.issuperset(identities), seconds,
-                         lambda: f"delivery of {sorted(set(identities) - self.ids)}")
+        cases.expect_within(lambda: self.ids.issuperset(identities), seconds,
+                            lambda: f"delivery of {sorted(set(identities) - self.ids)}")
 
 
 @contextlib.contextmanager

@@ -112,7 +112,7 @@ def etrn(world, argument, node=None):
 def empty_primary(count):
     """The whole outage on three nodes, of which the coordinating one is killed. The pause ends by itself."""
     with World(nodes=3, profile=QUICK, domains=(DOMAIN, SECOND), users=USERS, contact=CONTACT,
-               retry_waits=HOURLY) as world:
+               retry_waits=HOURLY, steady_leaders=False) as world:
         world.load_recipients(USERS)
         world.host("third.test", "--contact", "other@outside.test")
         world.host("flowing.test", "--contact", "calm@outside.test", primary=f"[127.0.0.1]:{world.mailboxes.port}")
@@ -254,7 +254,8 @@ def only_spam_waits():
 def gentle_return():
     """Three nodes share the first two connections, the oldest mail goes first, and the limit doubles."""
     profile = 'down_after: "1s" probe_interval: "1s" ramp_interval: "{}"'
-    with World(nodes=3, profile=profile.format("1h"), postfix_primary=False, retry_waits=HOURLY) as world:
+    with World(nodes=3, profile=profile.format("1h"), postfix_primary=False, retry_waits=HOURLY,
+               steady_leaders=False) as world:
         wait_hosted(world, DOMAIN)
         world.mailboxes.close()
         old = queue_mail(world, 6, [f"late@{DOMAIN}"], "old")

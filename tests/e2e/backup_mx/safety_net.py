@@ -118,7 +118,8 @@ def recover_alone(world, node):
 
 def rolled_back_mailboxes_are_refilled():
     users = [ALICE, BOB, CAROL]
-    with dovecot_lmtp.DovecotLmtp(users) as store, World(3, KEEP, domains=(), postfix_primary=False) as world:
+    with dovecot_lmtp.DovecotLmtp(users) as store, World(3, KEEP, domains=(), postfix_primary=False,
+                                                         steady_leaders=False) as world:
         for domain in (DOMAIN, "second.test"):
             world.host(domain, primary=store.primary)
         world.load_recipients(users)

@@ -290,7 +290,7 @@ def a_node_that_may_be_behind_adds_no_user(world):
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with bulk_world.World(nodes=3, policy=POLICY) as world:
+    with bulk_world.World(nodes=3, policy=POLICY, steady_leaders=False) as world:
         for case in (an_opt_out_survives_changes_of_streams, an_opt_out_stops_no_password_reset,
                      hard_bounces_stop_api_mail_without_a_stream, a_missing_domain_suppresses_after_repeats,
                      the_command_reports_suppressions, a_list_over_the_limit_is_not_counted,

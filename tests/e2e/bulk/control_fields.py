@@ -152,7 +152,7 @@ class MixedWorld(World):
 
 
 def an_upgrade():
-    with MixedWorld(nodes=2) as world:
+    with MixedWorld(nodes=2, steady_leaders=False) as world:
         blocks = "{{#if vip}}a{{else}}b{{/if}}"
         for part in ("text", "subject"):
             refusal = mailing(world, "new@people.test", **{part: blocks})

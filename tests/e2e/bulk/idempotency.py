@@ -126,7 +126,7 @@ def main():
     parser.add_argument("--only")
     options = parser.parse_args()
     counter = cases.Cases(options.only)
-    with bulk_world.World(nodes=3) as world:
+    with bulk_world.World(nodes=3, steady_leaders=False) as world:
         counter.run("repeats queue nothing while leaders are killed", repeats_queue_nothing_while_leaders_are_killed,
                     world, options.requests, options.kills)
         counter.run("without a quorum only repeats are answered", without_a_quorum_only_repeats_are_answered, world)

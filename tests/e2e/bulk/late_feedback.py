@@ -191,7 +191,7 @@ def without_quorum(world):
 
 def main():
     counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
-    with bulk_world.World(nodes=3, policy=reports.STREAM) as world:
+    with bulk_world.World(nodes=3, policy=reports.STREAM, steady_leaders=False) as world:
         counter.run("Postfix's bounce suppresses an unknown recipient only", from_postfix, world)
         counter.run("Exim's bounces suppress", from_exim, world)
         counter.run("a report counts once, on any node", once_on_any_node, world)

@@ -46,7 +46,7 @@ class Scenario:
         self.world = stack.enter_context(bulk_world.World(3, (
             f'streams {{ name: "news" kind: BULK users: "shop" message_rate: "{recipients // SECONDS_MIN}/1s" '
             f'return_domain: "{reports_world.RETURN_DOMAIN}" unsubscribe_url: "https://mail.shop.example" }}\n'
-            'streams { name: "account" default_for: "shop" }')))
+            'streams { name: "account" default_for: "shop" }'), steady_leaders=False))
         self.keys = self.world.add_dkim()
         self.id = self.secret = ""
         self.sent_at = {}

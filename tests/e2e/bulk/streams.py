@@ -52,7 +52,8 @@ def overtakes(world, name):
 
 
 def priority():
-    with World(nodes=3, policy=f'{NEWS}\ndestinations {{ destination: "people.test" message_rate: "60/1m" }}') as world:
+    with World(nodes=3, policy=f'{NEWS}\ndestinations {{ destination: "people.test" message_rate: "60/1m" }}',
+               steady_leaders=False) as world:
         for number, node in enumerate(world.nodes):
             with world.smtp(node=node) as client:
                 for reader in range(number, BACKLOG, 3):

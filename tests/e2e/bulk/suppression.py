@@ -293,7 +293,7 @@ def exports_are_equal_after_a_replacement_and_a_restore(world):
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with bulk_world.World(nodes=3, policy=POLICY) as world:
+    with bulk_world.World(nodes=3, policy=POLICY, steady_leaders=False) as world:
         for case in (each_recipient_gets_signed_fields_and_a_return_path,
                      an_unsubscribe_stops_queued_mail_of_its_stream,
                      the_button_works_in_a_browser, only_an_unknown_recipient_suppresses, five_full_mailboxes_suppress,

@@ -355,7 +355,7 @@ def https():
 
 def main():
     counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
-    with bulk_world.World(nodes=3) as world:
+    with bulk_world.World(nodes=3, steady_leaders=False) as world:
         counter.run("docs/guides/webhooks.md", by_the_guide, world)
         counter.run("bad input", bad_input, world)
         counter.run("pages of /v1/events have each of a user's events once", pages, world)

@@ -32,8 +32,7 @@ class Nodes(cluster_module.Cluster):
 
     def __init__(self, key):
         self.challenge_port, self.made, self.roots = harness.free_port(), 0, key.with_name("roots.pem")
-        super().__init__(3, harness.NodeOptions(node_extra=f'secrets_key_file: "{key}"\ntls {{ stored: true }}\n',
-                                                **cluster_module.STEADY_LEADERS))
+        super().__init__(3, harness.NodeOptions(node_extra=f'secrets_key_file: "{key}"\ntls {{ stored: true }}\n'))
 
     def make_node(self, options):
         self.made += 1

@@ -76,6 +76,7 @@ def world():
             f'routes {{ destination: "provider.test" next_hop: "[127.0.0.1]:{provider.port}" '
             'login { user: "us" password_secret: "provider" } }\n'
             'inbound { unknown_recipients_percent_max: 20 }\n')
+        options.steady_leaders = False
         nodes = stack.enter_context(cluster_module.Cluster(3, options))
         nodes.start()
         rules = re.sub(r"\bfor: \w+", "for: 0s", (MONITORING / "alerts.yml").read_text())

@@ -68,7 +68,7 @@ class World:
         self.host, self.wrong, self.office = (stack.enter_context(Receiver()) for _ in range(3))
         self.options = harness.NodeOptions(
             routes={"*": self.host.hop, ".routed.test": self.wrong.hop, "office.test": self.office.hop},
-            retry_waits=("5m", "10m"), expiry="5d", policy_extra=POLICY)
+            retry_waits=("5m", "10m"), expiry="5d", policy_extra=POLICY, steady_leaders=False)
         self.cluster = stack.enter_context(Nodes(self.options))
         self.cluster.start()
         self.node = self.cluster.nodes[0]

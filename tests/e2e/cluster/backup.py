@@ -267,7 +267,8 @@ def main() -> int:
         options = harness.NodeOptions(
             listener_extra="roles: SUBMISSION", environment={"SSL_CERT_FILE": str(certificate)},
             node_extra=f'tls {{ certificate_file: "{certificate}" key_file: "{key}" }}\n'
-                       f'secrets_key_file: "{KEY_FILE}"\nresolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n')
+                       f'secrets_key_file: "{KEY_FILE}"\nresolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n',
+            steady_leaders=False)
         with sink_module.Sink(sink_module.SinkOptions(tls=context, accounts={ACCOUNT: MARKER})) as provider:
             world = World(pathlib.Path(name), provider, zone, options)
             with world.old, world.new:

@@ -27,7 +27,8 @@ class Cluster(cluster_module.Cluster):
 
 def options_of(port):
     """Mail is retried every second while nothing listens on the port."""
-    return harness.NodeOptions(routes={"*": f"[127.0.0.1]:{port}"}, retry_waits=("1s",), expiry="5d")
+    return harness.NodeOptions(routes={"*": f"[127.0.0.1]:{port}"}, retry_waits=("1s",), expiry="5d",
+                               steady_leaders=False)
 
 
 def send(node, name, count=MESSAGES, kind="defer"):
@@ -142,7 +143,8 @@ def a_jump_of_most_nodes_ends_no_mail():
 
 def postdated_mail_is_redelivered_and_retried():
     with sink_module.Sink(sink_module.SinkOptions(defer_tries=1)) as sink, Cluster(3, harness.NodeOptions(
-            routes={"*": f"[127.0.0.1]:{sink.port}"}, retry_waits=("1h",), expiry="5d")) as cluster:
+            routes={"*": f"[127.0.0.1]:{sink.port}"}, retry_waits=("1h",), expiry="5d",
+            steady_leaders=False)) as cluster:
         node = cluster.nodes[0]
         with jumped(node, 30), jumped(cluster.nodes[1], 30), jumped(cluster.nodes[2], 30):
             cluster.start()

@@ -72,7 +72,8 @@ def copies(sink):
 
 def one_node_of_three_is_damaged():
     with sink_module.Sink(sink_module.SinkOptions()) as sink:
-        options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s")
+        options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s",
+                                      steady_leaders=False)
         names = [cluster_module.host_name(number) for number in (1, 2, 3)]
         for name in names:
             sink.hold(name)

@@ -94,7 +94,8 @@ def main() -> int:
         key_file = pathlib.Path(directory) / "secrets.key"
         routes = {"*": f"[127.0.0.1]:{sink.port}"}
         node_options = harness.NodeOptions(routes=routes, retry_waits=("1s", "5s"),
-                                           node_extra=f"secrets_key_file: {harness.text_string(str(key_file))}\n")
+                                           node_extra=f"secrets_key_file: {harness.text_string(str(key_file))}\n",
+                                           steady_leaders=False)
         with cluster_module.Cluster(3, node_options) as cluster, browser_module.Browser() as browser:
             cluster.start()
             wait_until(cluster.all_led, SECONDS, "each group has a leader")

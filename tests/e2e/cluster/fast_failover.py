@@ -32,7 +32,7 @@ class Crash:
 
     def options(self, **more):
         return harness.NodeOptions(routes={"*": f"[127.0.0.1]:{self.sink.port}"}, in_doubt_wait="1h",
-                                   policy_extra=POLICY, **more)
+                                   policy_extra=POLICY, **more, steady_leaders=False)
 
     def during_attempt(self, node):
         async def submit():
@@ -67,8 +67,8 @@ def others_lead_and_the_restarted_node_settles():
                        for group in (node.status() or {}).get("groups", []))
 
         # They led eight queue groups, and perhaps the control group.
-        cases.wait_until(lambda: led() > 9, ELECTION_SECONDS - 1,
-                         "new leaders before the election timeout")
+        cases.expect_within(lambda: led() > 9, ELECTION_SECONDS - 1,
+                            "new leaders before the election timeout")
         victim.start()
         cases.wait_until(cluster.queue_empty, 60, "the rest is delivered without the wait for mail in doubt")
         cases.expect_equal(crash.arrived(), RECIPIENTS, "copies")

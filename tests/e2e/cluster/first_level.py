@@ -56,7 +56,7 @@ def an_older_directory_stays_where_it_is() -> str:
 
 
 def nodes_of_one_build_begin_at_the_newest() -> str:
-    with cluster_module.Cluster(3, harness.NodeOptions(), cluster_id="new") as cluster:
+    with cluster_module.Cluster(3, harness.NodeOptions(steady_leaders=False), cluster_id="new") as cluster:
         cluster.start()
         for node in cluster.nodes:
             wait_levels(node, NEWEST)
@@ -65,7 +65,7 @@ def nodes_of_one_build_begin_at_the_newest() -> str:
 
 def an_older_first_node_takes_part(program: str, level: int) -> str:
     """Whichever of them leads: nothing was written that it can't read."""
-    with cluster_module.Cluster(3, harness.NodeOptions(), cluster_id="mixed") as cluster:
+    with cluster_module.Cluster(3, harness.NodeOptions(steady_leaders=False), cluster_id="mixed") as cluster:
         cluster.nodes[1].program = program
         cluster.start()
         for node in cluster.nodes:
@@ -77,7 +77,8 @@ def an_older_first_node_takes_part(program: str, level: int) -> str:
 def a_new_field_waits_for_its_level() -> str:
     """The older node must be able to read what seeds the cluster."""
     needs = "`own_hosts` needs feature level 2: holdfast cluster raise-level"
-    with cluster_module.Cluster(3, harness.NodeOptions(policy_extra='own_hosts: "mx.example.com"'),
+    with cluster_module.Cluster(3, harness.NodeOptions(policy_extra='own_hosts: "mx.example.com"',
+                                                       steady_leaders=False),
                                 cluster_id="field") as cluster:
         node, old = cluster.nodes[0], cluster.nodes[1]
         old.program = OLD

@@ -147,7 +147,7 @@ def followed(world):
 def main():
     counter = cases.from_arguments(__doc__)
     with sink_module.Sink() as sink:
-        options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"})
+        options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, steady_leaders=False)
         with cluster_module.Cluster(3, options) as cluster:
             cluster.start()
             wait_until(cluster.all_led, SECONDS, "each group has a leader")

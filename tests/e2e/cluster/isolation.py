@@ -52,8 +52,9 @@ def get_under_way(world, number):
         cases.wait_until(lambda: world.sink.open_dots(host) >= OPEN_DOTS_MIN, 60, f"attempts of {host} past the dot")
         world.sink.hold(host)
         try:
-            cases.wait_until(lambda: world.sink.held(host) >= HELD_MIN and settled_dots(world, host) >= OPEN_DOTS_MIN,
-                             LATE_SECONDS, f"attempts of {host} before the dot and past it", poll=0.01)
+            cases.expect_within(lambda: world.sink.held(host) >= HELD_MIN
+                                and settled_dots(world, host) >= OPEN_DOTS_MIN,
+                                LATE_SECONDS, f"attempts of {host} before the dot and past it", poll=0.01)
             return
         except cases.CaseFailed:
             # Those past the dot have their answers by now, and no other gets there while all are held.
@@ -89,8 +90,8 @@ def wait_for_take_over(world, number, since, silent, groups):
     def led():
         return set().union(*(groups_led(node) for node in others))
 
-    cases.wait_until(lambda: groups <= led(), TAKE_OVER_SECONDS,
-                     lambda: f"others lead what node {number} led: {groups - led()} nobody")
+    cases.expect_within(lambda: groups <= led(), TAKE_OVER_SECONDS,
+                        lambda: f"others lead what node {number} led: {groups - led()} nobody")
     took = TakeOver(cluster_module.host_name(number), groups, since, silent, time.monotonic(), set())
 
     def unknown():
@@ -98,8 +99,8 @@ def wait_for_take_over(world, number, since, silent, groups):
         return open_dots(world, took) - known_in_doubt(world.doubts(), took)
 
     # The list depends on status heartbeats too, so it may be complete later than the election.
-    cases.wait_until(lambda: not unknown(), TAKE_OVER_SECONDS,
-                     lambda: f"past the dot, not answered, and not known to be in doubt: {unknown()}", poll=0.2)
+    cases.expect_within(lambda: not unknown(), TAKE_OVER_SECONDS,
+                        lambda: f"past the dot, not answered, and not known to be in doubt: {unknown()}", poll=0.2)
     return took
 
 

@@ -46,8 +46,8 @@ def send(node, prefix, count, domains=DOMAINS, sender_domain="back.test"):
 
 
 def wait_delivered(host, recipients, seconds):
-    cases.wait_until(lambda: recipients <= set(host.delivered()), seconds,
-                     lambda: f"{len(recipients - set(host.delivered()))} of {len(recipients)} are not delivered")
+    cases.expect_within(lambda: recipients <= set(host.delivered()), seconds,
+                        lambda: f"{len(recipients - set(host.delivered()))} of {len(recipients)} are not delivered")
 
 
 def places(node):

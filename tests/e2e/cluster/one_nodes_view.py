@@ -71,7 +71,7 @@ class World(cluster_module.Cluster):
         self.bad_host = stack.enter_context(scripted_smtp.Host(BAD, self.host.port, **{**usual, **fault.host}))
         self.senders = stack.enter_context(scripted_smtp.Host(keywords=KEYWORDS))
         super().__init__(count, harness.NodeOptions(
-            routes={"back.test": self.senders.hop}, retry_waits=("1h",), expiry="5d",
+            routes={"back.test": self.senders.hop}, retry_waits=("1h",), expiry="5d", steady_leaders=False,
             node_extra=f'secrets_key_file: "{folder}/secrets"\n',
             policy_extra=f'routes {{ destination: "*" next_hop: "mx" port: {self.host.port} tls: TLS_VERIFY }}'))
         stack.enter_context(self).start()

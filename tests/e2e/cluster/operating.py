@@ -258,8 +258,8 @@ def in_doubt_is_listed():
             wait_until(sink.open_dots, 20, "an attempt past its dot")
             node.kill()
             node.start()
-            listed = wait_until(lambda: [e for e in node.cli_json("queue", "list").get("messages", [])
-                                         if e["state"] == "IN_DOUBT"], 5, "a message in doubt")
+            listed = cases.expect_within(lambda: [e for e in node.cli_json("queue", "list").get("messages", [])
+                                                  if e["state"] == "IN_DOUBT"], 5, "a message in doubt")
             shown = node.cli_json("queue", "show", listed[0]["queue_id"])["recipients"]
             expect_equal([(r["address"], r["outcome"]) for r in shown], [("late@one.test", "in doubt")], "recipients")
             node.apply_policy(in_doubt_wait="1s")

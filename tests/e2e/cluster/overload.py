@@ -85,7 +85,7 @@ def wait_for_leaving(world, number, part):
         return seen and int(seen.get("groups_led", 0)) == 0 and seen.get("overloaded") and \
             seen.get("load_part") == part
 
-    cases.wait_until(left, LEAVE_SECONDS, lambda: f"node {number} overloaded by {part}, leading nothing: {seen}")
+    cases.expect_within(left, LEAVE_SECONDS, lambda: f"node {number} overloaded by {part}, leading nothing: {seen}")
     took = time.monotonic() - begin
     cases.expect(hand_overs(world.node(number), "overloaded: "), f"node {number} handed nothing over for its load")
     text = asked.cli("cluster", "status").stdout
@@ -162,14 +162,14 @@ def a_hopeless_node_sends_clients_elsewhere(world):
     loads = Loads("hopeless", world.cluster.nodes[:2])  # Followers sync too.
     try:
         with SlowSyncs(faults, HOPELESS_SYNC_SECONDS):
-            cases.wait_until(lambda: reply().startswith("421 4.3.2 "), LEAVE_SECONDS,
-                             lambda: f"421 from the overloaded node: {replies[-1]}")
+            cases.expect_within(lambda: reply().startswith("421 4.3.2 "), LEAVE_SECONDS,
+                                lambda: f"421 from the overloaded node: {replies[-1]}")
             refused = replies[-1]
             cases.expect(not any(text.startswith("5") for text in replies), f"refused for good: {replies}")
             cases.expect_equal(asyncio.run(mail_reply(world.node(1).smtp_port)), "accepted", "MAIL at another node")
             cases.expect_equal(node.http("/readyz")[0], 503, "/readyz of the overloaded node")
             loads.wait_for(MAIL_DURING)
-        cases.wait_until(lambda: reply() == "accepted", LEAVE_SECONDS, lambda: f"welcome again: {replies[-1]}")
+        cases.expect_within(lambda: reply() == "accepted", LEAVE_SECONDS, lambda: f"welcome again: {replies[-1]}")
         wait_for_home(world, 3)
     finally:
         loads.stop()
@@ -204,7 +204,7 @@ def a_clock_is_off(world):
         begin = time.monotonic()
         faults.jump(CLOCK_JUMP_SECONDS)
         try:
-            cases.wait_until(off, LEAVE_SECONDS, lambda: f"node {number} doubts its clock and leads nothing: {seen}")
+            cases.expect_within(off, LEAVE_SECONDS, lambda: f"node {number} doubts its clock and leads nothing: {seen}")
             took = time.monotonic() - begin
             reply = asyncio.run(mail_reply(node.smtp_port))
             cases.expect(reply.startswith("451 4.3.2 this node's clock is "), f"reply to MAIL: {reply}")

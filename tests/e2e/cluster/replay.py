@@ -63,7 +63,7 @@ def the_connection_breaks(world):
     offer = Offer(world.node(1), "broken", "user@one.test")
     cases.wait_until(lambda: copies(world, "broken") == 1, 30, "the first copy", poll=0.01)
     offer.close()
-    cases.wait_until(lambda: asks(world.node(2)), 5, "node 2 asks", poll=0.02)
+    cases.expect_within(lambda: asks(world.node(2)), 5, "node 2 asks", poll=0.02)
     before = suppressed(world)
     ids = send(world.node(2), "broken", "user@one.test")
     cases.expect_equal(suppressed(world) - before, 1, "replays suppressed")
@@ -86,7 +86,7 @@ def the_node_dies(world, recipient, delivered):
     world.node(1).kill()
     try:
         # A moment in which the others have not yet noticed is not covered (docs/design/accepting.md).
-        cases.wait_until(lambda: asks(world.node(2)), 5, "node 2 asks", poll=0.02)
+        cases.expect_within(lambda: asks(world.node(2)), 5, "node 2 asks", poll=0.02)
         before = suppressed(world)
         ids = send(world.node(2), identity, recipient)
         cases.expect_equal(suppressed(world) - before, 1, "replays suppressed")

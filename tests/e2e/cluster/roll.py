@@ -241,7 +241,8 @@ def run(counter, old):
         closed = harness.free_port()
         options = harness.NodeOptions(
             routes={"*": f"[127.0.0.1]:{sink.port}", WAITING: f"[127.0.0.1]:{closed}"}, expiry="5h",
-            policy_extra=f'{SUPPRESSION}destinations {{ destination: "{WAITING}" retry {{ waits: "1h" }} }}\n')
+            policy_extra=f'{SUPPRESSION}destinations {{ destination: "{WAITING}" retry {{ waits: "1h" }} }}\n',
+            steady_leaders=False)
         if features:
             options = features.configure(options)
         with cluster_module.Cluster(3, options, cluster_id="roll") as cluster:

@@ -131,7 +131,7 @@ def best_mx_ourselves_is_said_as_such() -> str:
 def route_to_a_member_waits_on_every_node() -> None:
     port = harness.free_port()
     extra = f'attempts {{ source_addresses: "{PRIMARY}" }}\n'
-    options = harness.NodeOptions(retry_waits=("1h",), expiry="2h", node_extra=extra, **cluster.STEADY_LEADERS,
+    options = harness.NodeOptions(retry_waits=("1h",), expiry="2h", node_extra=extra,
                                   policy_extra='postmaster_address: "admin@one.test" trusted_networks: "127.0.0.1"')
     with cluster.Cluster(3, options) as nodes, Inbox() as inbox:
         first, second, _ = nodes.nodes
@@ -139,7 +139,7 @@ def route_to_a_member_waits_on_every_node() -> None:
             file.write(f'listeners {{ address: "0.0.0.0:{port}" roles: MX }}\n')
         routes = {"literal.test": f"[127.0.0.1]:{second.smtp_port}", "named.test": f"[primary.own.test]:{port}"}
         nodes.start()
-        nodes.wait_spread()
+        nodes.settle()
         first.apply_policy(routes=routes)
         for node in nodes.nodes:
             wait_until(lambda node=node: "named.test" in node.cli("policy", "show").stdout, 30, "the routes")

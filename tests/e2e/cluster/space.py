@@ -62,9 +62,9 @@ def room_returns(node: harness.Node, kind: str, port: int) -> str:
         node.cli("queue", "retry", "--destination", DESTINATION)
         cases.wait_until(node.queue_empty, DELIVERY_SECONDS, lambda: f"delivered: {sink.messages} of {first}")
     # Nobody sends, nobody restarts it.
-    cases.wait_until(lambda: takes_mail(node), AGAIN_SECONDS, lambda: f"room: {node.http('/readyz')}")
-    left = cases.wait_until(lambda: (now := shutil.disk_usage(node.data).used) < used // 4 and now, AGAIN_SECONDS,
-                            lambda: f"space: {shutil.disk_usage(node.data).used} of {used} bytes still used")
+    cases.expect_within(lambda: takes_mail(node), AGAIN_SECONDS, lambda: f"room: {node.http('/readyz')}")
+    left = cases.expect_within(lambda: (now := shutil.disk_usage(node.data).used) < used // 4 and now, AGAIN_SECONDS,
+                               lambda: f"space: {shutil.disk_usage(node.data).used} of {used} bytes still used")
     again = fill(node)
     cases.expect(again >= AGAIN_PART * first, f"{first} messages at first, then only {again}")
     cases.expect_equal(node.starts, 1, "starts")

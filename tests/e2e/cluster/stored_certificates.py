@@ -25,7 +25,7 @@ from tools import refusal, run_client
 SECONDS = 30
 HOSTS = ("relay.test", "node1.test", "node2.test", "node3.test")
 SHOP = "mail.shop.test"
-OPTIONS = harness.NodeOptions(routes={"*": "[127.0.0.1]:1"})
+OPTIONS = harness.NodeOptions(routes={"*": "[127.0.0.1]:1"}, steady_leaders=False)
 
 
 class Node(harness.Node):

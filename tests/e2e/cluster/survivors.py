@@ -34,7 +34,7 @@ def the_others_take_mail(world):
                      "the message on the others", poll=0.01)
     world.node(3).kill()
     killed_at = time.monotonic()
-    cases.wait_until(lambda: resend.asks(world.node(1)), 5, "node 1 asks", poll=0.02)
+    cases.expect_within(lambda: resend.asks(world.node(1)), 5, "node 1 asks", poll=0.02)
     ids = set()
     for number in range(MESSAGES):
         for place in (1, 2):

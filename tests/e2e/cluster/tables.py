@@ -24,7 +24,8 @@ SECONDS = 60
 # More than one command switches, and more than one section of a backup holds.
 DOMAINS, ADDRESSES = 1100, 22_000
 OPTIONS = harness.NodeOptions(policy_extra='trusted_networks: "192.0.2.0/24"\n'
-                                           'domain_profiles { name: "quick" down_after: "1s" probe_interval: "1s" }')
+                                           'domain_profiles { name: "quick" down_after: "1s" probe_interval: "1s" }',
+                              steady_leaders=False)
 # The control group's log is truncated when it has 40 MiB of commands, in steps of 64 entries.
 LARGE_POLICY, LARGE_POLICIES = "# " + "x" * 640_000 + "\n", 70
 

@@ -230,7 +230,8 @@ def main():
     options = parser.parse_args()
     counter = cases.Cases(options.only)
     with sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)) as sink:
-        node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s")
+        node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s",
+                                           steady_leaders=False)
         with cluster_module.Cluster(3, node_options) as cluster:
             if counter.run("fresh nodes take mail when they say ready", ready_means_mail, cluster) is None:
                 cluster.start()

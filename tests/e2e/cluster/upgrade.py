@@ -320,7 +320,8 @@ def no_group_waits_for_who_went_back_just_before(options):
 def main():
     counter = cases.from_arguments(__doc__)
     with sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)) as sink:
-        node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s")
+        node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s",
+                                           steady_leaders=False)
         with cluster_module.Cluster(3, node_options) as cluster:
             for node in cluster.nodes:
                 node.program = OLD

@@ -64,7 +64,7 @@ class Container:
         return self._log.read_text(errors="replace")
 
     def wait(self, seconds: float = 60) -> int:
-        cases.wait_until(lambda: not self.running(), seconds, f"{self.spec.name} exits")
+        cases.expect_within(lambda: not self.running(), seconds, f"{self.spec.name} exits")
         return self.process.returncode
 
     def stop(self, grace_seconds: float) -> int:

@@ -29,7 +29,7 @@ class Providers:
             tls=certs.server_context(certificate, key), keywords=("AUTH PLAIN",))) for _ in range(2))
         self.world = stack.enter_context(bulk_world.World(
             nodes=3, retry_waits=(os.environ.get("FIRST_RETRY", "3s"),),
-            environment={"SSL_CERT_FILE": str(certificate)}))
+            environment={"SSL_CERT_FILE": str(certificate)}, steady_leaders=False))
         self.node = self.world.node
         for name in ("first", "second"):
             self.node.cli("secret", "set", name, input_text=f"{name}-password")

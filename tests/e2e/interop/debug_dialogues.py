@@ -177,7 +177,7 @@ def world():
             policy_extra=f'trusted_networks: "{TRUSTED}"\nrelay_domains {{ domain: "relayed.test" }}\n'
                          'blocklists { name: "local" zone: "bl.test" }\n',
             node_extra=f'secrets_key_file: "{folder}/secrets.key"\nresolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n'
-                       f'tls {{ certificate_file: "{certificate}" key_file: "{key}" }}\n')
+                       f'tls {{ certificate_file: "{certificate}" key_file: "{key}" }}\n', steady_leaders=False)
         with cluster_module.Cluster(3, options) as nodes:
             nodes.start()
             nodes.nodes[0].cli("user", "add", "billing", input_text=smtp_auth.PASSWORD + "\n")

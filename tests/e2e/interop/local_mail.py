@@ -322,7 +322,8 @@ def world() -> Iterator[World]:
     options = harness.NodeOptions(
         policy_extra='postmaster_address: "ops@example.org"\nroot_to_postmaster: true\n'
                      'clients { name: "here" networks: "127.0.0.0/8" senders: "@example.com" senders: "@example.org" '
-                     f'senders: "@shop.example" senders: "@{DOMAIN}" message_bytes_max: 2000000 }}\n')
+                     f'senders: "@shop.example" senders: "@{DOMAIN}" message_bytes_max: 2000000 }}\n',
+        steady_leaders=False)
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name, sink_module.Sink() as sink:
         options.routes = {"*": f"[127.0.0.1]:{sink.port}"}
         folder = pathlib.Path(name)

@@ -16,7 +16,7 @@ import harness
 import sink as sink_module
 import talk
 import tools
-from cases import expect, expect_equal, wait_until
+from cases import expect, expect_equal, expect_within, wait_until
 from smtp_auth import NOBODY_IS_TRUSTED, PASSWORD, plain, secured_options, session
 
 TYPED_OTHERWISE = "Gru\u0308ße aus\u00a0 cafe\u0301"
@@ -343,7 +343,7 @@ def stop_holds_everywhere(nodes, _sink):
             code = client.mail(SENDER)[0]
             client.docmd("RSET")
             return code == 450
-        wait_until(refused, 2, "450 in an open session on another node", poll=0.02)
+        expect_within(refused, 2, "450 in an open session on another node", poll=0.02)
 
 
 def run_cluster(counter):

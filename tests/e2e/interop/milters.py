@@ -286,7 +286,8 @@ def stop_while_a_filter_hangs(world):
 def three_nodes(world):
     """Each node has its own filter: the socket is in the node's working directory."""
     policy = 'trusted_networks: "127.0.0.2"\n' + milter_line("first", "unix:/proc/self/cwd/milter", "for: UNTRUSTED")
-    with cluster.Cluster(3, world.options("", policy)) as nodes, contextlib.ExitStack() as stack:
+    options = dataclasses.replace(world.options("", policy), steady_leaders=False)
+    with cluster.Cluster(3, options) as nodes, contextlib.ExitStack() as stack:
         filters = [stack.enter_context(PyMilter("first", node.directory / "milter")) for node in nodes.nodes]
         nodes.start()
         nodes.wait_spread()

@@ -249,6 +249,7 @@ def main() -> int:
         world.web.start()
         brief = 'destinations { destination: "brief.example" retry { waits: "1s" expiry: "2s" } }\n'
         world.options.policy_extra += brief
+        world.options.steady_leaders = False
         with cluster_module.Cluster(3, world.options) as cluster:
             cluster.start()
             case = Case(world, cluster)

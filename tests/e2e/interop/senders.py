@@ -196,7 +196,8 @@ def guessing(nodes):
     block = last.cli_json("auth", "blocks", "list")["blocks"][0]
     expect_equal((block["network"], block["user"]), (GUESSER, "billing"), "who waits")
     expect_equal(last.cli("auth", "blocks", "clear", "127.0.0.0/24").stdout, "cleared 1 block\n", "clear")
-    wait_until(lambda: not nodes.nodes[0].cli_json("auth", "blocks", "list").get("blocks"), 5, "no block is left")
+    cases.expect_within(lambda: not nodes.nodes[0].cli_json("auth", "blocks", "list").get("blocks"), 5,
+                        "no block is left")
     expect_equal(guess(nodes.nodes[0], 1), [535], "a guess after that")
     expect(re.search(rf"event=login_failed node=\d+ client={GUESSER} user=billing mechanism=PLAIN reason=",
                      last.log_text()), "the line that fail2ban looks for")
@@ -259,7 +260,7 @@ def run(counter):
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, \
             sink_module.Sink(sink_module.SinkOptions(defer_tries=1000)) as sink:
         options = smtp_auth.secured_options(directory, sink)
-        options = dataclasses.replace(options, policy_extra=options.policy_extra + "\n" + POLICY)
+        options = dataclasses.replace(options, policy_extra=options.policy_extra + "\n" + POLICY, steady_leaders=False)
         with cluster_module.Cluster(3, options) as nodes:
             nodes.start()
             nodes.nodes[0].cli("user", "add", "billing", "--password-stdin", input_text=smtp_auth.PASSWORD)

@@ -94,7 +94,9 @@ async def mail_reply(port):
 
 @contextlib.contextmanager
 def started(counter, sink_options=None, make=cluster_module.Cluster, via=cluster_module.direct, **options):
-    """The World of three ready nodes with these NodeOptions. Prints their logs at the end if a case has failed."""
+    """The World of three ready nodes with these NodeOptions. Prints their logs at the end if a case has failed.
+    Its scripts test failover, so leaders are not steady."""
+    options.setdefault("steady_leaders", False)
     with sink_module.Sink(sink_options or sink_module.SinkOptions(keep_content=False, defer_tries=1)) as sink, \
             make(3, harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, **options), via=via) as cluster:
         cluster.start()

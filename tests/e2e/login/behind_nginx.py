@@ -167,7 +167,7 @@ def accounts_survive_a_recovery(site):
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with cluster.Cluster(3, harness.NodeOptions()) as nodes:
+    with cluster.Cluster(3, harness.NodeOptions(steady_leaders=False)) as nodes:
         site = Site(nodes.nodes)
         nodes.start()
         with site.nginx():

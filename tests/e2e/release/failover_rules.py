@@ -93,7 +93,7 @@ def main():
     counter = cases.Cases()
     with scripted_smtp.Host() as first, scripted_smtp.Host() as second, bulk_world.World(nodes=3, policy=(
             f'{RULES}routes {{ destination: "far.example" next_hop: "{first.hop}" '
-            f'fallback {{ next_hop: "{second.hop}" }} }}')) as world:
+            f'fallback {{ next_hop: "{second.hop}" }} }}'), steady_leaders=False) as world:
         trial = Trial(world, first, second)
         if not all(counter.run(case.__name__.replace("_", " "), case) for case in (
                 trial.before_the_switch, trial.while_the_fallback_is_in_use, trial.the_survivors_return_to_the_first)):

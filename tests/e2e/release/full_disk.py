@@ -44,7 +44,7 @@ def fill_completely(world):
 
 def main():
     counter = cases.Cases()
-    with World(nodes=3, policy=features.POLICY, disk_reserve_bytes=disks.RESERVE_BYTES) as world:
+    with World(nodes=3, policy=features.POLICY, disk_reserve_bytes=disks.RESERVE_BYTES, steady_leaders=False) as world:
         features.configure(world)
         features.receive(world)
         counter.run("one full disk", fill, world, 1)

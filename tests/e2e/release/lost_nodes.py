@@ -67,7 +67,7 @@ def show_backup(world, _):
 
 def main():
     counter = cases.Cases()
-    with bulk_world.World(nodes=3, policy=features.POLICY) as world:
+    with bulk_world.World(nodes=3, policy=features.POLICY, steady_leaders=False) as world:
         features.configure(world)
         features.receive(world)
         unfinished = features.Mailing(world, "person", 600)

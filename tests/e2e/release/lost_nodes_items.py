@@ -37,7 +37,7 @@ class Trial:
         self.options = harness.NodeOptions(
             routes={"*": f"[127.0.0.1]:{self.sink.port}"}, policy_extra=POLICY, environment={"no_proxy": "*"},
             node_extra=f'secrets_key_file: "{self.folder}/secrets.key" tls {{ stored: true }}\n'
-                       f'resolver {{ forwarders: "{dns}" }}\n')
+                       f'resolver {{ forwarders: "{dns}" }}\n', steady_leaders=False)
         self.cluster = stack.enter_context(cluster_module.Cluster(3, self.options))
         for number, node in enumerate(self.cluster.nodes, 1):
             self.publish(node, number)
@@ -106,7 +106,8 @@ class Trial:
         self.node.cli("backup", str(self.folder / "backup"))
         for node in self.cluster.running():
             node.kill()
-        empty = harness.NodeOptions(node_extra=self.options.node_extra, environment=self.options.environment)
+        empty = harness.NodeOptions(node_extra=self.options.node_extra, environment=self.options.environment,
+                                    steady_leaders=False)
         with cluster_module.Cluster(3, empty, cluster_id="restored") as cluster:
             for number, node in enumerate(cluster.nodes, 1):
                 self.publish(node, number)

@@ -99,9 +99,11 @@ class Trial:
 
 def main():
     counter = cases.Cases()
-    with reports_world.Receiver() as receiver, bulk_world.World(3, POLICY, environment=SUPERVISED) as world, \
+    with reports_world.Receiver() as receiver, bulk_world.World(3, POLICY, environment=SUPERVISED,
+                                                                steady_leaders=False) as world, \
             cluster.Cluster(3, harness.NodeOptions(node_extra=world.cluster.options.node_extra,
-                                                   environment=SUPERVISED), cluster_id="new") as new:
+                                                   environment=SUPERVISED,
+                                                   steady_leaders=False), cluster_id="new") as new:
         trial = Trial(world, receiver)
         if counter.run("restore", trial.restore, new):
             counter.run("nothing differs", trial.nothing_differs)
