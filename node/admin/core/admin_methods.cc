@@ -1,11 +1,20 @@
 #include "node/admin/core/admin_methods.h"
 
+#include <atomic>
+
 #include "base/check.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/replication/control/feature_level.h"
 #include "proto/access.pb.h"
 
 namespace holdfast::node {
+namespace {
+
+std::atomic<uint64_t> answered_changes{0};
+
+}  // namespace
+
+uint64_t AnsweredChanges() { return answered_changes.load(); }
 
 DeclaredMethods::DeclaredMethods(const std::string& service, const FeatureLevel* level)
     : service_(google::protobuf::DescriptorPool::generated_pool()->FindServiceByName(service)),
@@ -33,6 +42,13 @@ absl::StatusOr<AdminCall> DeclaredMethods::Admit(const char* method,
   call.action = options.GetExtension(admin::audit_action);
   if (reason != nullptr) call.reason = *reason;
   return call;
+}
+
+grpc::Status DeclaredMethods::Answer(const char* method, const absl::Status& status) const {
+  const auto role = service_->FindMethodByName(method)->options().GetExtension(admin::role);
+  // Also after an error, because a part of the change may have happened.
+  if (role == admin::HELPDESK || role == admin::OPERATOR) ++answered_changes;
+  return ToGrpc(status);
 }
 
 }  // namespace holdfast::node

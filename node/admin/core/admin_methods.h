@@ -60,6 +60,10 @@ struct RpcTypes<grpc::Status (Service::*)(grpc::ServerContext*, In*, Out*)> {
   using Output = Out;
 };
 
+// How many calls that may change something this process has answered. A cache that was filled at a
+// lower count must not be served.
+uint64_t AnsweredChanges();
+
 // Applies the options of a service's methods.
 class DeclaredMethods {
  public:
@@ -68,6 +72,8 @@ class DeclaredMethods {
   // The call, or why it is refused. `reason` is null if the request has no such field.
   absl::StatusOr<AdminCall> Admit(const char* method, const grpc::ServerContext& context,
                                   const std::string* reason) const;
+  // Counts the call for AnsweredChanges(), and converts its result.
+  grpc::Status Answer(const char* method, const absl::Status& status) const;
 
  private:
   const google::protobuf::ServiceDescriptor* const service_;
@@ -91,9 +97,9 @@ class AdminMethods : public Generated::Service {
     if constexpr (std::derived_from<Output, google::protobuf::Message>) {
       const absl::Status status = handler(*call, input, &output);
       SanitizeStrings(&output);
-      return ToGrpc(status);
+      return methods_.Answer(method, status);
     } else {
-      return ToGrpc(handler(*call, input, output));
+      return methods_.Answer(method, handler(*call, input, output));
     }
   }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/overview/figure_copier.h"
 #include "node/admin/overview/series_query.h"
@@ -65,6 +66,7 @@ void OverviewCache::Stop() {
 }
 
 bool OverviewCache::IsDue(absl::Duration now) const {
+  if (wanted_ && view_changes_ < AnsweredChanges()) return true;
   const bool is_old = view_ == nullptr || now - view_->taken >= view_for_;
   return is_old && (wanted_ || now - asked_ < kAsksAgainWithin);
 }
@@ -106,6 +108,7 @@ void OverviewCache::Run() {
 
 void OverviewCache::Make(const Due& due) {
   const absl::Duration begun = clock_.SinceBoot();
+  const uint64_t changes = AnsweredChanges();
   const absl::StatusOr<QueueByDestination> queue = maker_.SummarizeQueue();
   std::shared_ptr<const QueueSamples> samples;
   if (due.samples && queue.ok()) {
@@ -122,6 +125,7 @@ void OverviewCache::Make(const Due& due) {
   }
   if (view == nullptr) return;
   view_ = std::move(view);
+  view_changes_ = changes;
   view_for_ = std::clamp(cost * kViewForFactor, kViewFor, kViewForMax);
   wanted_ = false;
   changed_.NotifyAll();
@@ -167,10 +171,12 @@ std::shared_ptr<const OverviewCache::View> OverviewCache::MakeView(
 absl::StatusOr<admin::OverviewResponse> OverviewCache::Look(uint32_t destinations_max,
                                                             absl::Duration timeout) {
   const absl::Duration asked = clock_.SinceBoot();
+  const uint64_t changes = AnsweredChanges();
   std::shared_ptr<const View> view;
   {
     MutexLock lock(mutex_);
-    while (!stopping_ && (view_ == nullptr || asked - view_->taken > view_for_)) {
+    while (!stopping_ &&
+           (view_ == nullptr || asked - view_->taken > view_for_ || view_changes_ < changes)) {
       // Notify only once, or waiting callers would wake each other forever.
       if (!std::exchange(wanted_, true)) changed_.NotifyAll();
       const absl::Duration left = asked + timeout - clock_.SinceBoot();

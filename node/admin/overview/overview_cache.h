@@ -7,6 +7,8 @@
 //   Json()   returns the last result without waiting                  HTTP
 //   metrics  the same, by destination and mailbox provider
 //
+// Whatever it costs, Look() shows every change that this node has answered before the call.
+//
 // Threads:  thread-safe. Lifetime: everything in Parts outlives Stop(), which is the last call.
 // Errors:   Look(): kDeadlineExceeded, or the error of reading rows.
 #pragma once
@@ -90,8 +92,9 @@ class OverviewCache {
   mutable Mutex mutex_;
   CondVar changed_;
   std::shared_ptr<const View> view_ ABSL_GUARDED_BY(mutex_);
-  absl::Duration view_for_ ABSL_GUARDED_BY(mutex_);  // How long a view is valid.
-  bool wanted_ ABSL_GUARDED_BY(mutex_) = false;      // A caller waits for a view.
+  absl::Duration view_for_ ABSL_GUARDED_BY(mutex_);    // How long a view is valid.
+  uint64_t view_changes_ ABSL_GUARDED_BY(mutex_) = 0;  // AnsweredChanges() when it was begun.
+  bool wanted_ ABSL_GUARDED_BY(mutex_) = false;        // A caller waits for a view.
   // The last HTTP request.
   absl::Duration asked_ ABSL_GUARDED_BY(mutex_) = -absl::InfiniteDuration();
   std::shared_ptr<const QueueSamples> samples_ ABSL_GUARDED_BY(mutex_);

@@ -31,7 +31,7 @@ def send(node):
 def drained_nodes_do_not_count_towards_fault_tolerance():
     with scripted_smtp.Host() as host, cluster_module.Cluster(3, harness.NodeOptions(routes={"*": host.hop})) as nodes:
         nodes.start()
-        nodes.wait_home()
+        nodes.settle()
         first, second, third = nodes.nodes
         third.cli("node", "drain")
         wait_says(second, "overview", "2 of 3 nodes accept mail. The cluster tolerates 1 failure.")
@@ -75,6 +75,15 @@ def other_nodes_name_the_crashes_of_a_node():
         second.terminate()
         second.start()
         wait_gone(first, "crashes")
+
+
+def the_overview_shows_a_change_that_was_answered():
+    with harness.node_with_sink() as (node, _):
+        for _ in range(3):
+            node.cli("destination", "pause", "far.test", "--for", "1h", "--reason", "a test")
+            expect(of_kind(node, "operator_pause"), "the pause is not shown")
+            node.cli("destination", "resume", "far.test")
+            expect_equal(of_kind(node, "operator_pause"), [], "pauses")
 
 
 def a_failed_handshake_is_recorded_with_its_cause():
@@ -122,5 +131,5 @@ def a_client_that_gives_up_is_recorded():
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(case.__name__.replace("_", " "), case) for case in (
         drained_nodes_do_not_count_towards_fault_tolerance, other_nodes_name_the_crashes_of_a_node,
-        a_client_that_gives_up_is_recorded,
+        a_client_that_gives_up_is_recorded, the_overview_shows_a_change_that_was_answered,
         a_failed_handshake_is_recorded_with_its_cause)]))
