@@ -1,5 +1,7 @@
 #include "node/common/cluster_health.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 
 #include <bit>
@@ -44,6 +46,9 @@ std::string NodeProblem(const admin::ClusterNode& node) {
 // The voters that can do each thing, one bit for each.
 struct Voters {
   std::vector<uint64_t> ids;
+  uint32_t running = 0;
+  uint32_t stalled = 0;
+  uint32_t rebuilding = 0;
   uint32_t voting = 0;
   uint32_t damaged = 0;
   uint32_t with_room = 0;
@@ -62,8 +67,8 @@ struct Voters {
 // The search below takes time exponential in this.
 constexpr size_t kJudgedVotersMax = 12;
 
-// The voters of the control group with those that are being rebuilt, or all nodes while it has no
-// leader.
+// The voters of the control group with those that are being rebuilt. While it has no leader, the
+// answering node's replica says who they are.
 std::vector<uint64_t> VoterIds(const admin::ClusterStatusResponse& cluster) {
   std::vector<uint64_t> ids;
   for (const admin::ClusterGroup& group : cluster.groups()) {
@@ -75,7 +80,7 @@ std::vector<uint64_t> VoterIds(const admin::ClusterStatusResponse& cluster) {
   for (const admin::ClusterNode& node : cluster.nodes()) {
     const bool returns =
         node.rebuild_steps_left() > 0 && std::ranges::count(ids, node.node_id()) == 0;
-    if (!is_led || returns) ids.push_back(node.node_id());
+    if ((!is_led && !node.non_voter()) || returns) ids.push_back(node.node_id());
   }
   return ids;
 }
@@ -102,7 +107,9 @@ Voters VotersOf(const admin::ClusterStatusResponse& cluster, uint64_t without = 
     const bool is_silent = node.state() == admin::SILENT;
     if (!node.store_only()) voters.serving |= bit;
     if (is_silent && (indirect & bit) == 0) continue;
-    if (!node.stalled() && node.rebuild_steps_left() == 0) voters.voting |= bit;
+    voters.running |= bit;
+    if (node.stalled()) voters.stalled |= bit;
+    if (node.rebuild_steps_left() > 0) voters.rebuilding |= bit;
     // A node whose commits time out could not keep up with a quorum that depends on it.
     const bool is_late =
         std::ranges::count(node.problems(), "replication_stalled", &admin::NodeProblem::kind) > 0;
@@ -114,6 +121,7 @@ Voters VotersOf(const admin::ClusterStatusResponse& cluster, uint64_t without = 
         !node.clock_off())
       voters.delivering |= bit;
   }
+  voters.voting = voters.running & ~voters.stalled & ~voters.rebuilding;
   for (const admin::ClusterGroup& group : cluster.groups()) {
     for (const admin::ClusterMember& member : group.members()) {
       if (!Replicates(member)) voters.voting &= ~voters.BitOf(member.node_id());
@@ -124,6 +132,8 @@ Voters VotersOf(const admin::ClusterStatusResponse& cluster, uint64_t without = 
 
 Voters VotersAfter(const admin::ClusterStatusResponse& cluster, NodeCommand command,
                    uint64_t node) {
+  // The old node stays until the new one has its place.
+  if (command == NodeCommand::kReplace) return VotersOf(cluster);
   Voters then = VotersOf(cluster, command == NodeCommand::kRemove ? node : 0);
   if (command == NodeCommand::kRestart) then.voting &= ~then.BitOf(node);
   then.accepting &= ~then.BitOf(node);
@@ -187,7 +197,17 @@ std::string_view FaultTolerance::LimitText() const {
 }
 
 FaultTolerance FaultToleranceOf(const admin::ClusterStatusResponse& cluster) {
-  FaultTolerance tolerance = ToleranceOf(VotersOf(cluster));
+  Voters voters = VotersOf(cluster);
+  FaultTolerance tolerance = ToleranceOf(voters);
+  if (tolerance.failures < 0) {
+    // Each group may lack another voter, or do without a node that is being rebuilt. Mail then flows.
+    const bool all_commit = std::ranges::all_of(
+        cluster.groups(), [](const auto& one) { return SpareVoters(one) >= 0; });
+    voters.voting = voters.running & ~voters.stalled & ~(all_commit ? 0 : voters.rebuilding);
+    const auto obstacle = ObstacleOf(voters, voters.all());
+    tolerance.limit = obstacle.value_or(tolerance.limit);
+    if (!obstacle) tolerance.failures = 0;
+  }
   // Raft notices the loss of the quorum before the heartbeats are missed.
   const auto is_led = [](const auto& one) {
     return one.leader_node_id() != 0 || !one.members().empty();
@@ -202,6 +222,28 @@ FaultTolerance FaultToleranceOf(const admin::ClusterStatusResponse& cluster) {
     tolerance.limit = FaultTolerance::kVotes;
   }
   return tolerance;
+}
+
+std::string QuorumLoss(const admin::ClusterStatusResponse& cluster) {
+  const FaultTolerance tolerance = FaultToleranceOf(cluster);
+  const Voters voters = VotersOf(cluster);
+  if (tolerance.failures >= 0 || tolerance.limit != FaultTolerance::kVotes || voters.ids.empty())
+    return "";
+  std::vector<std::string> missing;
+  bool has_diverged = false;
+  for (const admin::ClusterNode& node : cluster.nodes()) {
+    has_diverged |= !node.diverged_node_ids().empty();
+    if ((voters.BitOf(node.node_id()) & ~voters.voting) != 0)
+      missing.push_back(format("node {}", node.node_id()));
+  }
+  // Recovery can lose mail, so it is not named while enough nodes run with their stores.
+  std::string_view advice =
+      "Bring nodes back with their data; if that is lost, follow docs/runbooks/lost-majority.md";
+  if (voters.IsQuorum(voters.running & ~voters.rebuilding))
+    advice = "Enough nodes are running; follow docs/runbooks/stalled-replication.md";
+  if (has_diverged) advice = "Histories differ; follow docs/runbooks/divergent-replicas.md";
+  return format("no quorum{}{}. {}", missing.empty() ? "" : " without ",
+                fmt::join(missing, " and "), advice);
 }
 
 absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse& cluster,
@@ -221,11 +263,13 @@ absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse&
                                             : WithOverride(stops, "force", ", or add --force");
   }
   const uint32_t out = now.all() & ~(now.voting & ~now.damaged);
-  if (!force && command == NodeCommand::kRemove && out != 0 && (now.BitOf(node) & ~out) != 0) {
+  const bool leaves = command == NodeCommand::kRemove || command == NodeCommand::kReplace;
+  if (!force && leaves && out != 0 && (now.BitOf(node) & ~out) != 0) {
     return WithOverride(
         MakeStatus(absl::StatusCode::kFailedPrecondition,
-                   "node {} works, but node {} does not; repair or remove that one first", node,
-                   now.ids[std::countr_zero(out)]),
+                   "node {} works, but node {} does not; repair or {} that one first", node,
+                   now.ids[std::countr_zero(out)],
+                   command == NodeCommand::kRemove ? "remove" : "replace"),
         "force", ", or add --force");
   }
   if (after.failures >= before) return "";

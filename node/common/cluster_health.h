@@ -39,10 +39,13 @@ struct FaultTolerance {
 
 FaultTolerance FaultToleranceOf(const admin::ClusterStatusResponse& cluster);
 
+// If too few nodes vote: a sentence that names the missing ones and the runbook. Otherwise empty.
+std::string QuorumLoss(const admin::ClusterStatusResponse& cluster);
+
 // Judges a command by the fault tolerance that it would leave. Returns a warning if that is lower,
 // and otherwise "". Without `force`, kFailedPrecondition if the command would stop mail, or remove
-// a healthy node while another is out.
-enum class NodeCommand : uint8_t { kDrain, kRemove, kRestart };
+// or replace a healthy node while another is out.
+enum class NodeCommand : uint8_t { kDrain, kRemove, kReplace, kRestart };
 absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse& cluster,
                                              NodeCommand command, uint64_t node, bool force);
 // The fault tolerance that the command leaves; for a restart, while the node is down.

@@ -58,6 +58,52 @@ TEST(ClusterHealth, AWorkingNodeIsRemovedBeforeAFailedOneOnlyByForce) {
   EXPECT_EQ(JudgeNodeCommand(cluster, NodeCommand::kDrain, 1, false).value(), "");
 }
 
+TEST(ClusterHealth, AWorkingNodeIsReplacedBeforeAFailedOneOnlyByForce) {
+  admin::ClusterStatusResponse cluster = HealthyCluster(3);
+  EXPECT_EQ(JudgeNodeCommand(cluster, NodeCommand::kReplace, 1, false).value(), "");
+  cluster.mutable_nodes(2)->set_state(admin::SILENT);
+  EXPECT_FALSE(JudgeNodeCommand(cluster, NodeCommand::kReplace, 1, false).ok());
+  EXPECT_TRUE(JudgeNodeCommand(cluster, NodeCommand::kReplace, 1, true).ok());
+  EXPECT_TRUE(JudgeNodeCommand(cluster, NodeCommand::kReplace, 3, false).ok());
+  EXPECT_TRUE(JudgeNodeCommand(cluster, NodeCommand::kReplace, 0, false).ok());
+}
+
+TEST(ClusterHealth, ALostQuorumNamesTheRunbookForItsCause) {
+  using Node = admin::ClusterNode;
+  struct Row {
+    void (*second_fault)(Node&);
+    std::string_view runbook;
+  };
+  const Row rows[] = {
+      {[](Node& one) { one.set_state(admin::SILENT); }, "lost-majority.md"},
+      {[](Node& one) { one.set_rebuild_steps_left(5); }, "lost-majority.md"},
+      {[](Node& one) { one.set_non_voter(true); }, "lost-majority.md"},
+      {[](Node& one) { one.set_stalled(true); }, "stalled-replication.md"},
+      {[](Node& one) {
+         one.set_stalled(true);
+         one.add_diverged_node_ids(1);
+       },
+       "divergent-replicas.md"},
+  };
+  for (const Row& row : rows) {
+    admin::ClusterStatusResponse cluster = HealthyCluster(3);
+    cluster.mutable_groups(0)->Clear();
+    cluster.mutable_nodes(2)->set_state(admin::SILENT);
+    EXPECT_EQ(QuorumLoss(cluster), "");
+    row.second_fault(*cluster.mutable_nodes(1));
+    EXPECT_TRUE(QuorumLoss(cluster).ends_with(row.runbook)) << cluster.ShortDebugString();
+  }
+}
+
+TEST(ClusterHealth, GroupsThatLackDifferentVotersKeepTheirQuorums) {
+  admin::ClusterStatusResponse cluster = HealthyCluster(3);
+  *cluster.add_groups() = HealthyCluster(3).groups(0);
+  cluster.mutable_groups(1)->set_group(1);
+  for (const int i : {0, 1}) cluster.mutable_groups(i)->mutable_members(i + 1)->set_active(false);
+  EXPECT_EQ(FaultToleranceOf(cluster).failures, 0);
+  EXPECT_EQ(QuorumLoss(cluster), "");
+}
+
 TEST(ClusterHealth, ARestartNeedsAQuorumOfOtherVoters) {
   EXPECT_NE(WhyIndispensable(HealthyCluster(1), 1), "");
   EXPECT_NE(WhyIndispensable(HealthyCluster(2), 1), "");

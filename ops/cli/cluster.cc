@@ -274,6 +274,9 @@ void AddJoin(CLI::App& cluster, Session& session) {
       "--reason", [request](const std::string& text) { request->set_reason(text); },
       "recorded in the audit log");
   request->set_reason(kNoReason);
+  join->add_flag_callback(
+      "--force", [request] { request->set_force(true); },
+      "also if the replaced node works while another does not");
   join->footer(
       "Before or after this command, start the new node with `join: true` and the members as "
       "`peers`\n"

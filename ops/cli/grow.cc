@@ -10,6 +10,7 @@
 
 #include "base/shell_word.h"
 #include "base/text.h"
+#include "node/common/cluster_health.h"
 #include "node/common/member_settings.h"
 #include "node/common/new_file.h"
 #include "ops/cli/apply/cluster_state.h"
@@ -58,6 +59,7 @@ struct GrowRequest : NewNodeArguments {
   std::string service = "holdfastd";
   std::string reason = "the cluster grows";
   uint16_t admin_port = kAdminPort;
+  bool force = false;
   bool over_ssh = false;
   SshOptions ssh;
   std::string package;
@@ -78,7 +80,8 @@ class Growth {
   void Run() {
     const LocalService local{request_.config, request_.service, request_.authority,
                              request_.admin_port};
-    if (!Plan() || ReportIfDone() || (!session_.is_remote() && !ReadLocalFiles()) ||
+    if (!Plan() || ReportIfDone() || !MayReplace() ||
+        (!session_.is_remote() && !ReadLocalFiles()) ||
         (!alone_ && !HasExistingAuthority(session_, request_.authority)) ||
         !OpenAuthority(session_, request_.authority, cluster_.cluster_id(), &files_.authority) ||
         !(session_.is_remote() ? FetchFiles() : FindSecretsKey()) ||
@@ -309,6 +312,17 @@ class Growth {
     }
   }
 
+  // The node judges the announcement. While a member is down, its refusal is foreseeable before any
+  // bundle is written or any machine changed.
+  bool MayReplace() {
+    if (request_.replaces == 0 || IsAnnounced(fresh_.front()) ||
+        std::ranges::count(cluster_.nodes(), admin::SILENT, &admin::ClusterNode::state) == 0)
+      return true;
+    return session_.Check(node::JudgeNodeCommand(cluster_, node::NodeCommand::kReplace,
+                                                 request_.replaces, request_.force)
+                              .status());
+  }
+
   bool AddressesAreFree() {
     for (const NewNode& one : fresh_) {
       for (const NewNode& member : members_) {
@@ -440,6 +454,7 @@ class Growth {
       join.set_replaces_node_id(request_.replaces);
       if (request_.replaces != 0) session_.AllowSeconds(kAnnounceSeconds);
       join.set_reason(request_.reason);
+      join.set_force(request_.force);
       admin::ClusterMembersResponse response;
       if (!session_.Call(&Stub::ClusterJoin, join, &response)) return false;
     }
@@ -642,6 +657,7 @@ void AddReplace(CLI::App& cluster, Session& session) {
   replace->add_flag(
       "--store-only", request->replacement_store_only,
       "the new node only votes and stores mail; default: like the old one, if that is known");
+  replace->add_flag("--force", request->force, "also if that member works while another does not");
   AddBundleCommand(replace, session, request);
   replace->footer(
       "Without --ssh, it writes a bundle with the new node's files.\n"

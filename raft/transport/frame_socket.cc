@@ -242,7 +242,13 @@ absl::Status FrameSocket::BeginTls(SSL_CTX* tls, bool as_server) {
   BIO* bio = NewBio();
   SSL_set_bio(ssl.get(), bio, bio);
   const int done = as_server ? SSL_accept(ssl.get()) : SSL_connect(ssl.get());
-  if (done != 1) return TlsFailure("beginning TLS");
+  if (done != 1) {
+    absl::Status failure = TlsFailure("beginning TLS");
+    const long verdict = SSL_get_verify_result(ssl.get());
+    if (verdict == X509_V_OK) return failure;
+    return MakeStatus(failure.code(), "{}: {}", holdfast::Message(failure),
+                      X509_verify_cert_error_string(verdict));
+  }
   ssl_ = std::move(ssl);
   return absl::OkStatus();
 }

@@ -225,6 +225,7 @@ bool GrpcLink::Pause(const absl::Status& why) {
     state_ = State::kDown;
     lost = queue_.size();
     counts_.dropped += lost;
+    counts_.error = std::string(holdfast::Message(why));
     queue_.clear();
     counts_.queued_messages = 0;
     counts_.queued_bytes = 0;
@@ -269,6 +270,7 @@ absl::Status GrpcLink::RunOnce(Connection& connection) {
     state_ = State::kUp;
     gave_up_ = false;
     ++counts_.connects;
+    counts_.error.clear();
   }
   last_error_.clear();
   Log(LogLevel::kInfo, "peer_up",

@@ -157,6 +157,7 @@ struct StreamCounts {
   uint64_t queued_messages = 0;
   uint64_t queued_bytes = 0;
   PacketCounts packets;  // Of the open connection.
+  std::string error;     // Why the last connection failed or ended; empty while connected.
 };
 
 struct PeerCounts {

@@ -80,6 +80,8 @@ absl::Status NodeStatus::Get(admin::StatusResponse* response) const {
   response->set_policy_version(parts_.policy.Current()->version());
   admin::ClusterStatusResponse cluster;
   parts_.cluster.Status(&cluster).IgnoreError();  // Only its list of nodes is needed.
+  // The members refuse a removed node, which says nothing about their quorum.
+  if (parts_.health.removed()) cluster.Clear();
   for (const std::vector<Problem>& some :
        {OwnProblems(), SharedProblems(), MemberProblems(cluster)}) {
     for (const Problem& one : some) response->add_warnings(one.Warning());

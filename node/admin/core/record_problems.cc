@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "node/admin/core/problem_kinds.h"
+#include "node/common/cluster_health.h"
 #include "node/outbound/reputation/pause_store.h"
 #include "node/replication/control/pauses.h"
 #include "node/security/auth/users.h"
@@ -94,6 +95,10 @@ std::vector<Problem> PauseProblems(const PolicySnapshot& policy, absl::Time now)
   return problems;
 }
 
+std::string WithConnectionError(const std::string& text, const admin::ClusterNode& node) {
+  return node.connection_error().empty() ? text : format("{} ({})", text, node.connection_error());
+}
+
 std::optional<Problem> CauseOfSilence(const admin::ClusterNode& node) {
   for (const admin::NodeProblem& one : node.problems()) {
     Problem problem = ProblemOfNode(node.node_id(), one);
@@ -114,6 +119,8 @@ std::optional<Problem> CauseOfSilence(const admin::ClusterNode& node) {
 std::vector<Problem> MemberProblems(const admin::ClusterStatusResponse& cluster) {
   std::vector<Problem> problems;
   const Remedy status{"cluster status"};
+  if (const std::string loss = QuorumLoss(cluster); !loss.empty())
+    problems.push_back({Problem::kNoQuorum, "", loss, status, ""});
   for (const admin::ClusterNode& node : cluster.nodes()) {
     const std::string id = std::to_string(node.node_id());
     if (std::ranges::count(node.diverged_node_ids(), cluster.node_id()) > 0) {
@@ -135,10 +142,10 @@ std::vector<Problem> MemberProblems(const admin::ClusterStatusResponse& cluster)
           {Problem::kRebuilding, id, format("node {} is being rebuilt", id), status});
     if (node.state() != admin::SILENT || node.awaited()) continue;
     const std::optional<Problem> cause = CauseOfSilence(node);
-    problems.push_back(
-        {Problem::kNodeSilent, id,
-         cause ? format("node {}: {}", id, cause->text) : format("node {} does not answer", id),
-         status});
+    problems.push_back({Problem::kNodeSilent, id,
+                        cause ? format("node {}: {}", id, cause->text)
+                              : WithConnectionError(format("node {} does not answer", id), node),
+                        status});
   }
   return problems;
 }

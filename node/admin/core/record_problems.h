@@ -30,8 +30,11 @@ std::vector<Problem> UserProblems(const RecordSnapshot& records);
 Problem ProblemOfPause(const Pause& pause);
 // Pauses that are in effect at `now`.
 std::vector<Problem> PauseProblems(const PolicySnapshot& policy, absl::Time now);
-// Members that send no status heartbeat, are stalled, or have another history.
+// A lost quorum, and members that send no status heartbeat, are stalled, or have another history.
 std::vector<Problem> MemberProblems(const admin::ClusterStatusResponse& cluster);
+
+// `text`, followed by the last error of the connection to that node, if there is one.
+std::string WithConnectionError(const std::string& text, const admin::ClusterNode& node);
 
 // Why a node sends no heartbeats, if that is known.
 std::optional<Problem> CauseOfSilence(const admin::ClusterNode& node);

@@ -113,11 +113,9 @@ std::string Tolerance(const Votes& votes, const FaultTolerance& tolerance) {
                   FormatCount(static_cast<uint64_t>(tolerance.failures),
                               tolerance.has_all_votes ? "failure" : "more failure"));
   }
-  if (tolerance.limit != FaultTolerance::kVotes) {
-    return format("{}: {}.",
-                  tolerance.failures < 0 ? "Mail has stopped" : "Another failure could stop mail",
-                  tolerance.LimitText());
-  }
+  if (tolerance.failures < 0) return format("Mail has stopped: {}.", tolerance.LimitText());
+  if (tolerance.limit != FaultTolerance::kVotes)
+    return format("Another failure could stop mail: {}.", tolerance.LimitText());
   return tolerance.has_all_votes ? "The cluster tolerates no failure."
                                  : "Another failure would lose quorum.";
 }
@@ -201,15 +199,29 @@ MemberProblemList ListProblems(const admin::ClusterNode& node, absl::Duration si
   return list;
 }
 
+// Rebuilds and replacements need a quorum.
+void DropRebuildAdvice(const Problem& problem, admin::Concern* concern) {
+  if (problem.kind != Problem::kRebuilding && problem.kind != Problem::kStoreUnusable) return;
+  concern->clear_advice();
+  if (problem.remedy.verb != "cluster replace" && problem.remedy.verb != "node rebuild") return;
+  concern->clear_remedy();
+  concern->clear_command();
+}
+
 void InspectPairs(const Cluster& cluster, admin::Mood link_mood,
                   admin::OverviewResponse* response) {
-  const auto add = [response](Problem::Kind kind, uint64_t one, uint64_t other, const char* text) {
+  const auto add = [response](Problem::Kind kind, uint64_t one, uint64_t other,
+                              const std::string& text) {
     return &AddConcern({kind, format("nodes {} and {}", one, other), text, {"cluster status"}},
                        response);
   };
   for (const auto& [one, other] : BrokenLinks(cluster)) {
-    add(Problem::kLinkBroken, one, other, "both are running, but the link between them is broken")
-        ->set_mood(link_mood);
+    std::string text = "both are running, but the link between them is broken";
+    for (const admin::ClusterNode& node : cluster.nodes()) {
+      if (std::set{node.node_id(), cluster.node_id()} == std::set{one, other})
+        text = WithConnectionError(text, node);
+    }
+    add(Problem::kLinkBroken, one, other, text)->set_mood(link_mood);
   }
   for (const admin::ClusterNode& node : cluster.nodes()) {
     for (const uint64_t other : node.diverged_node_ids()) {
@@ -238,6 +250,8 @@ Headline HeadlineOf(const Cluster& cluster, absl::Time now) {
                    votes.heard == 1 ? "is" : "are"),
             admin::TROUBLE, since};
   }
+  if (!QuorumLoss(cluster).empty())
+    return {"Mail has stopped: too few nodes vote.", admin::TROUBLE, std::nullopt};
   if (votes.take_mail == 0) {
     return {format("All mail is refused: {}.", votes.why_not), admin::TROUBLE, std::nullopt};
   }
@@ -251,6 +265,8 @@ Headline HeadlineOf(const Cluster& cluster, absl::Time now) {
 
 void SummarizeNodes(const Cluster& cluster, absl::Time now, admin::OverviewResponse* response) {
   const admin::Mood mood = std::max(HeadlineOf(cluster, now).mood, admin::ATTENTION);
+  const std::string loss = QuorumLoss(cluster);
+  if (!loss.empty()) AddConcern({Problem::kNoQuorum, "", loss, {"cluster status"}}, response);
   for (const admin::ClusterNode& node : cluster.nodes()) {
     const absl::Time heard = HeardAt(node, cluster, now);
     const auto [limiting, others] = ListProblems(node, now - heard);
@@ -273,10 +289,12 @@ void SummarizeNodes(const Cluster& cluster, absl::Time now, admin::OverviewRespo
       look.set_state("running; no direct link");
       continue;
     }
-    for (const Problem& one : limiting) {
+    for (Problem one : limiting) {
+      if (one.kind == Problem::kNodeSilent) one.text = WithConnectionError(one.text, node);
       admin::Concern& concern = AddConcern(one, response);
       concern.set_mood(mood);
       if (concern.advice().empty() && concern.has_remedy()) concern.set_advice("Run on that node:");
+      if (!loss.empty()) DropRebuildAdvice(one, &concern);
       if (node.state() == admin::SILENT) SetTimestamp(heard, concern.mutable_since());
     }
     for (const Problem& one : others) AddConcern(one, response);

@@ -72,6 +72,22 @@ TEST(ClusterSummaryTest, WithoutAMajoritySaysSinceWhen) {
   EXPECT_EQ(headline.cut_off, kNow - absl::Minutes(1));
 }
 
+TEST(ClusterSummaryTest, AFailureDuringARebuildStopsMailAndHasOneAdvice) {
+  admin::ClusterStatusResponse cluster = Cluster({admin::NOT_READY, kUp, kSilent});
+  cluster.mutable_groups(0)->clear_members();
+  cluster.mutable_nodes(1)->set_rebuild_steps_left(5);
+  cluster.mutable_nodes(1)->add_problems()->set_kind("rebuilding");
+  cluster.mutable_nodes(2)->add_problems()->set_kind("store_unusable");
+  EXPECT_EQ(HeadlineOf(cluster, kNow).text, "Mail has stopped: too few nodes vote.");
+  admin::OverviewResponse response;
+  SummarizeNodes(cluster, kNow, &response);
+  ASSERT_EQ(response.concerns_size(), 4);
+  EXPECT_EQ(response.concerns(0).kind(), "no_quorum");
+  for (const int i : {2, 3}) {
+    EXPECT_EQ(response.concerns(i).advice() + response.concerns(i).command(), "");
+  }
+}
+
 TEST(ClusterSummaryTest, NoNodeAcceptsMail) {
   EXPECT_EQ(Says({admin::NOT_READY, admin::NOT_READY, admin::NOT_READY}),
             "All mail is refused: no room.");

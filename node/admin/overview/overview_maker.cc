@@ -303,7 +303,7 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestina
   FillConsoleUrls(&response);
   FillRates(cluster, now, &response);
   NoteLeaders(cluster);
-  if (!headline.cut_off && parts_.clock.SinceBoot() - without_leader_ >= kLeaderlessMin) {
+  if (QuorumLoss(cluster).empty() && parts_.clock.SinceBoot() - without_leader_ >= kLeaderlessMin) {
     ReportLeaderlessGroups(GroupsWithoutLeader(cluster), &response);
   }
 

@@ -36,7 +36,7 @@ void ClusterDuties::Tick() {
   const std::vector<raft::GroupStatus> groups = parts_.groups.Statuses();
   for (const raft::GroupStatus& group : groups) {
     // Mail goes where it can be taken now.
-    const bool elsewhere = group.leader != options_.self && !group.lost_leader &&
+    const bool elsewhere = group.leader != options_.self && TrustsLeader(group) &&
                            !broken_links_.contains(group.leader);
     parts_.leaders.SetElsewhere(group.group, elsewhere ? group.leader : NodeId{});
   }
@@ -68,6 +68,15 @@ void ClusterDuties::Tick() {
   }
   ChangeMembers(groups);
   if (!FailOver(groups, faults, now)) Place(groups, now);
+}
+
+bool ClusterDuties::TrustsLeader(const raft::GroupStatus& group) const {
+  if (group.lost_leader) return false;
+  if (std::ranges::count(group.voters, options_.self) > 0 && !group.receiving_snapshot) return true;
+  // This replica does not campaign, so Raft remembers its leader for ever.
+  const std::optional<HeardBeat> heard = HeardLately(group.leader);
+  return heard && std::ranges::count(heard->beat.groups(), group.group.value(),
+                                     &peer_call::LedGroup::group) > 0;
 }
 
 LeaderFaults ClusterDuties::FindFaults(const std::vector<raft::GroupStatus>& groups,
@@ -362,17 +371,9 @@ void ClusterDuties::FollowNodes(const std::vector<raft::GroupStatus>& groups) {
   // A node that has just joined knows no list yet, only what it was told.
   const std::optional<raft::GroupStatus> control = parts_.groups.Status(kControlGroup);
   if (!control || control->applied == raft::LogIndex{}) return;
-  const auto is_member = [&groups](NodeId node) {
-    return std::any_of(groups.begin(), groups.end(), [node](const raft::GroupStatus& group) {
-      for (const auto* list : {&group.voters, &group.learners, &group.voters_outgoing}) {
-        if (std::find(list->begin(), list->end(), node) != list->end()) return true;
-      }
-      return false;
-    });
-  };
   std::vector<PeerChange> changes;
   for (const NodeRow& row : nodes()) {
-    const bool out = row.removed && !is_member(row.node);
+    const bool out = HasLeft(row, groups);
     // A first node has no address but the node file's.
     if (out || !row.address.empty()) changes.push_back({row.node, out, row.address});
   }

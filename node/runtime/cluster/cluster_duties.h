@@ -93,6 +93,9 @@ class ClusterDuties {
   // What the control group has decided about nodes; on the apply context, or before Tick().
   void SetNodes(std::vector<NodeRow> nodes, uint64_t version);
   std::vector<NodeRow> nodes(uint64_t* version = nullptr) const;
+  // Connects to those who joined, and cuts off those who were removed, once no group has them:
+  // until then they vote and may lead. In the timers context.
+  void FollowNodes(const std::vector<raft::GroupStatus>& groups);
 
   bool LeadsAnything() const;
   bool draining() const { return draining_.load(std::memory_order_relaxed); }
@@ -133,9 +136,8 @@ class ClusterDuties {
   void Place(std::vector<raft::GroupStatus> groups, absl::Duration now);
   // The node was heard from lately; nullopt: it was not.
   std::optional<HeardBeat> HeardLately(NodeId node) const;
-  // Connects to those who joined, and cuts off those who were removed, once no group has them:
-  // until then they vote and may lead.
-  void FollowNodes(const std::vector<raft::GroupStatus>& groups);
+  // Whether the leader that this replica knows can be taken to lead still.
+  bool TrustsLeader(const raft::GroupStatus& group) const;
   // Brings the members of groups led here one step nearer to what the control group wants.
   void ChangeMembers(const std::vector<raft::GroupStatus>& groups);
   void RecordReplaced(const raft::GroupStatus& control, const std::vector<NodeRow>& wanted);

@@ -31,7 +31,7 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
   ClusterFacts facts;
   facts.cluster_id = parts_.store.identity().cluster_id;
   facts.self = parts_.self;
-  facts.nodes = parts_.room.nodes();
+  facts.nodes = Members();
   facts.address_of = [this](NodeId node) { return parts_.room.AddressOf(node); };
   facts.own = parts_.cluster.MakeBeat();
   facts.own.set_admin_port(parts_.admin_port);
@@ -44,6 +44,7 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
   }
   facts.heard = parts_.room.beats().All();
   facts.absences = parts_.room.gate().Absences();
+  facts.connection_errors = parts_.room.ConnectionErrors();
   facts.groups = parts_.groups.Statuses();
   absl::Status read;
   facts.messages_in = [this, &read](GroupId group) -> uint64_t {
@@ -65,16 +66,10 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
   facts.now = parts_.clock.SinceBoot();
   facts.level_possible = HighestSpoken(facts.level, SpokenByMembers());
   FillClusterStatus(facts, response);
+  const std::vector<NodeRow> rows = parts_.cluster.nodes();
+  ShowNodeRows(rows, facts.groups, response);
   uint64_t highest = facts.nodes.back().value();
-  for (const NodeRow& row : parts_.cluster.nodes()) {
-    highest = std::max<uint64_t>(highest, row.node.value());
-    for (admin::ClusterNode& node : *response->mutable_nodes()) {
-      if (node.node_id() != row.node.value() || row.removed) continue;
-      node.set_replaces_node_id(row.replaces.value());
-      node.set_awaited(row.token.empty() && row.rebuild.count == 0);
-      ShowRebuild(row, facts.groups, &node);
-    }
-  }
+  for (const NodeRow& row : rows) highest = std::max<uint64_t>(highest, row.node.value());
   response->set_next_node_id(highest + 1);
   return read;
 }

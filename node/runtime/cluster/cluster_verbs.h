@@ -96,14 +96,15 @@ class ClusterVerbs {
   // See JudgeNodeCommand().
   absl::StatusOr<std::string> Judge(NodeCommand command, NodeId node, bool force,
                                     absl::Time deadline) const;
-  // Has the control group decide; kDeadlineExceeded: not known in time.
+  // ProposeAndWait() in the control group; kDeadlineExceeded: not known in time.
   absl::Status Decide(command::Command command, absl::Time deadline);
   bool IsAlive(NodeId node) const;
   // Whether every group can spare it, by the list of that version.
   absl::Status MayRemoveNow(NodeId node, uint64_t* version) const;
-  // Waits a few seconds at most until Status() lists the node, or no longer does. That list is
-  // updated once a second, and the caller's next command is planned from it.
-  void AwaitListed(NodeId node, bool listed, absl::Time deadline) const;
+  // With this node, ascending. Derived from what it has applied, because its connections follow later.
+  std::vector<NodeId> Members() const;
+  // Has the connections follow now, so that a removed node is refused once the caller has its answer.
+  void UpdateConnections() const;
   // Counts how far the groups are, until `done` says that it is enough.
   absl::Status AwaitMembers(NodeId node, NodeId replaced, bool leaving, absl::Time deadline,
                             admin::ClusterMembersResponse* response) const;

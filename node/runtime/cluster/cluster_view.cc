@@ -2,7 +2,10 @@
 
 #include <algorithm>
 
+#include "base/utf8.h"
+#include "node/common/cluster_health.h"
 #include "node/replication/peers/member_ports.h"
+#include "node/replication/peers/peer_calls.h"
 #include "node/runtime/cluster/leader_balance.h"
 #include "node/runtime/cluster/replication_faults.h"
 
@@ -97,6 +100,14 @@ std::string OwnAddress(const peer_call::Beat& own, const std::string& listens) {
 void FillNode(const ClusterFacts& facts, NodeId id, admin::ClusterNode* node) {
   node->set_node_id(id.value());
   node->set_address(facts.address_of(id));
+  if (const auto error = facts.connection_errors.find(id); error != facts.connection_errors.end())
+    node->set_connection_error(MendUtf8(error->second.substr(0, kBeatTextBytesMax)));
+  for (const raft::GroupStatus& group : facts.groups) {
+    if (group.group != kControlGroup) continue;
+    // An empty replica knows only that it does not vote itself.
+    node->set_non_voter(group.voters.empty() ? id == facts.self
+                                             : std::ranges::count(group.voters, id) == 0);
+  }
   if (id == facts.self) {
     node->set_address(OwnAddress(facts.own, node->address()));
     FillFromBeat(facts.own, node);
@@ -155,30 +166,53 @@ const peer_call::LedGroup* LedBy(const ClusterFacts& facts, NodeId leader, Group
   return nullptr;
 }
 
+size_t GroupsWithVoter(NodeId node, const std::vector<raft::GroupStatus>& groups) {
+  return static_cast<size_t>(std::ranges::count_if(
+      groups, [node](const auto& one) { return std::ranges::count(one.voters, node) > 0; }));
+}
+
+std::string RebuildProgress(const NodeRow& row, const std::vector<raft::GroupStatus>& groups,
+                            const admin::ClusterStatusResponse& cluster) {
+  if (!QuorumLoss(cluster).empty()) return "waiting for a quorum";
+  const auto is_silent = [&cluster](NodeId id) {
+    return std::ranges::any_of(cluster.nodes(), [id](const admin::ClusterNode& one) {
+      return one.node_id() == id.value() && one.state() == admin::SILENT;
+    });
+  };
+  if (const auto& awaited = row.rebuild.awaited; !awaited.empty()) {
+    // The running nodes may themselves be waiting for a silent one.
+    const auto silent = std::ranges::find_if(awaited, is_silent);
+    return format("waiting for node {} to forget the old one",
+                  (silent == awaited.end() ? awaited.begin() : silent)->value());
+  }
+  if (is_silent(row.node)) return "waiting for it to start";
+  return format("it votes in {} of {} groups", GroupsWithVoter(row.node, groups), groups.size());
+}
+
 }  // namespace
 
-void ShowRebuild(const NodeRow& row, const std::vector<raft::GroupStatus>& groups,
-                 admin::ClusterNode* node) {
-  const RebuildRow& rebuild = row.rebuild;
-  if (rebuild.phase == RebuildRow::Phase::kNone) return;
-  const auto voting = static_cast<size_t>(std::ranges::count_if(
-      groups, [&row](const auto& one) { return std::ranges::count(one.voters, row.node) > 0; }));
-  const bool joins = rebuild.awaited.empty();
-  node->set_rebuild_steps_left(1 + (joins ? groups.size() - voting : groups.size() + 1 + voting));
-  // The node's own report of an obstacle stays, and comes first.
-  auto& problems = *node->mutable_problems();
-  problems.erase(std::remove_if(problems.begin(), problems.end(),
-                                [](const auto& one) { return one.kind() == "rebuilding"; }),
-                 problems.end());
-  std::string progress = node->state() == admin::SILENT
-                             ? "waiting for it to start"
-                             : format("it votes in {} of {} groups", voting, groups.size());
-  if (!joins)
-    progress =
-        format("waiting for node {} to forget the old one", rebuild.awaited.begin()->value());
-  admin::NodeProblem& problem = *node->add_problems();
-  problem.set_kind("rebuilding");
-  problem.set_text(format("rebuilding its store; {}", progress));
+void ShowNodeRows(const std::vector<NodeRow>& rows, const std::vector<raft::GroupStatus>& groups,
+                  admin::ClusterStatusResponse* response) {
+  for (admin::ClusterNode& node : *response->mutable_nodes()) {
+    const auto row = std::ranges::find(rows, NodeId{node.node_id()}, &NodeRow::node);
+    if (row == rows.end() || row->removed) continue;
+    if (node.address().empty() && node.node_id() != response->node_id())
+      node.set_address(row->address);
+    node.set_replaces_node_id(row->replaces.value());
+    node.set_awaited(row->token.empty() && row->rebuild.count == 0);
+    if (row->rebuild.phase == RebuildRow::Phase::kNone) continue;
+    const size_t voting = GroupsWithVoter(row->node, groups);
+    node.set_rebuild_steps_left(
+        1 + (row->rebuild.awaited.empty() ? groups.size() - voting : groups.size() + 1 + voting));
+    // The node's own report of an obstacle stays, and comes first.
+    auto& problems = *node.mutable_problems();
+    problems.erase(std::remove_if(problems.begin(), problems.end(),
+                                  [](const auto& one) { return one.kind() == "rebuilding"; }),
+                   problems.end());
+    admin::NodeProblem& problem = *node.add_problems();
+    problem.set_kind("rebuilding");
+    problem.set_text("rebuilding its store; " + RebuildProgress(*row, groups, *response));
+  }
 }
 
 void FillClusterStatus(const ClusterFacts& facts, admin::ClusterStatusResponse* response) {

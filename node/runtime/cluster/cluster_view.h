@@ -28,6 +28,7 @@ struct ClusterFacts {
   peer_call::Beat own;
   std::map<NodeId, HeardBeat> heard;
   std::map<NodeId, peer_call::Absence> absences;
+  std::map<NodeId, std::string> connection_errors;
   std::vector<raft::GroupStatus> groups;
   std::function<uint64_t(GroupId)> messages_in;
   std::function<uint32_t(GroupId)> state_version_in;
@@ -42,8 +43,8 @@ inline constexpr absl::Duration kSilentAfter = absl::Seconds(4);
 
 void FillClusterStatus(const ClusterFacts& facts, admin::ClusterStatusResponse* response);
 
-// Adds the progress of the node's rebuild, if it has one.
-void ShowRebuild(const NodeRow& row, const std::vector<raft::GroupStatus>& groups,
-                 admin::ClusterNode* node);
+// Adds what the control group's list says of the nodes: replacements, and the progress of rebuilds.
+void ShowNodeRows(const std::vector<NodeRow>& rows, const std::vector<raft::GroupStatus>& groups,
+                  admin::ClusterStatusResponse* response);
 
 }  // namespace holdfast::node

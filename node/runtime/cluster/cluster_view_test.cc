@@ -39,6 +39,25 @@ ClusterFacts Facts() {
   return facts;
 }
 
+TEST(ClusterViewTest, ARebuildNamesTheAwaitedNodeThatIsSilent) {
+  admin::ClusterStatusResponse status;
+  for (uint64_t id = 1; id <= 5; ++id) {
+    admin::ClusterNode& node = *status.add_nodes();
+    node.set_node_id(id);
+    node.set_state(id == 2 || id == 4 ? admin::SILENT : admin::UP);
+  }
+  NodeRow row;
+  row.node = NodeId{2};
+  row.rebuild.phase = RebuildRow::Phase::kClearing;
+  row.rebuild.awaited = {NodeId{1}, NodeId{4}};
+  ShowNodeRows({row}, {}, &status);
+  EXPECT_EQ(status.nodes(1).problems(0).text(),
+            "rebuilding its store; waiting for node 4 to forget the old one");
+  status.mutable_nodes(4)->set_state(admin::SILENT);
+  ShowNodeRows({row}, {}, &status);
+  EXPECT_EQ(status.nodes(1).problems(0).text(), "rebuilding its store; waiting for a quorum");
+}
+
 TEST(ClusterViewTest, LeadersTellHowFarTheirFollowersAre) {
   ClusterFacts facts = Facts();
   peer_call::Beat two = BeatOf(2, 999'000'000);

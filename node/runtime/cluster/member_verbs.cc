@@ -7,6 +7,7 @@
 #include "base/awaited.h"
 #include "base/log.h"
 #include "node/common/error_detail.h"
+#include "node/replication/groups/propose_and_wait.h"
 #include "node/replication/peers/peer_calls.h"
 #include "node/runtime/cluster/cluster_verbs.h"
 #include "proto/command.pb.h"
@@ -37,9 +38,10 @@ bool ClusterVerbs::IsAlive(NodeId node) const {
 
 absl::Status ClusterVerbs::Decide(command::Command command, absl::Time deadline) {
   HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
-  const Awaited<raft::ProposeResult> proposed;
-  parts_.groups.Propose(kControlGroup, std::move(command), {}, proposed.Callback());
-  if (const auto result = proposed.Wait(deadline - parts_.clock.Now())) return result->status;
+  absl::Status status =
+      ProposeAndWait(parts_.groups, parts_.clock, kControlGroup, std::move(command), {}, deadline)
+          .status;
+  if (!absl::IsDeadlineExceeded(status)) return status;
   return WithRemedy(absl::DeadlineExceededError("the control group did not answer in time"),
                     {"cluster status"});
 }
@@ -105,10 +107,9 @@ absl::Status ClusterVerbs::Join(const admin::ClusterJoinRequest& request, const 
   }
   HOLDFAST_RETURN_IF_ERROR(parts_.room.CheckAddress(request.address()));
   if (request.odd_voters() && WasAdded(request, parts_.cluster.nodes())) {
-    AwaitListed(node, /*listed=*/true, deadline);
     return AwaitMembers(node, replaces, /*leaving=*/false, absl::InfinitePast(), response);
   }
-  const std::vector<NodeId> members = parts_.room.nodes();
+  const std::vector<NodeId> members = Members();
   if (std::find(members.begin(), members.end(), node) != members.end()) {
     return MakeStatus(absl::StatusCode::kAlreadyExists,
                       "node {} is a member already; to change its address, see "
@@ -125,6 +126,8 @@ absl::Status ClusterVerbs::Join(const admin::ClusterJoinRequest& request, const 
     return MakeStatus(absl::StatusCode::kNotFound,
                       "node {} is not a member, so it cannot be replaced", replaces.value());
   }
+  HOLDFAST_RETURN_IF_ERROR(
+      Judge(NodeCommand::kReplace, replaces, request.force(), deadline).status());
   if (request.odd_voters()) HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kOddVoters));
   command::Command command;
   command::AddNode& add = *command.mutable_add_node();
@@ -136,7 +139,6 @@ absl::Status ClusterVerbs::Join(const admin::ClusterJoinRequest& request, const 
   add.set_odd_voters(request.odd_voters());
   add.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   HOLDFAST_RETURN_IF_ERROR(Decide(std::move(command), deadline - kMemberAnswerTime));
-  AwaitListed(node, /*listed=*/true, deadline);
   // Who waits for others may do so for days: their machines are still to be installed.
   const absl::Time until = request.odd_voters() ? absl::InfinitePast() : deadline;
   return AwaitMembers(node, replaces, /*leaving=*/false, until, response);
@@ -227,14 +229,23 @@ absl::Status ClusterVerbs::Remove(const admin::ClusterRemoveRequest& request,
   return absl::OkStatus();
 }
 
-void ClusterVerbs::AwaitListed(NodeId node, bool listed, absl::Time deadline) const {
-  if (node == parts_.self) return;  // A node always lists itself.
-  const absl::Time until =
-      std::min(deadline - kMemberAnswerTime, parts_.clock.Now() + kHearingTime);
-  while ((std::ranges::count(parts_.room.nodes(), node) > 0) != listed &&
-         parts_.clock.Now() < until && !stopping_.load()) {
-    std::this_thread::sleep_for(kMemberPollInterval);
+std::vector<NodeId> ClusterVerbs::Members() const {
+  const std::vector<NodeRow> rows = parts_.cluster.nodes();
+  const std::vector<raft::GroupStatus> groups = parts_.groups.Statuses();
+  std::vector<NodeId> members = AllMembers(parts_.room, rows, {});
+  for (const NodeRow& row : rows) {
+    if (row.node != parts_.self && HasLeft(row, groups)) std::erase(members, row.node);
   }
+  return members;
+}
+
+void ClusterVerbs::UpdateConnections() const {
+  // After a timeout it still happens, only later.
+  (void)Ask(parts_.timers, kMemberAnswerTime / 2,
+            [&cluster = parts_.cluster, &groups = parts_.groups] {
+              cluster.FollowNodes(groups.Statuses());
+              return true;
+            });
 }
 
 absl::Status ClusterVerbs::AwaitMembers(NodeId node, NodeId replaced, bool leaving,
@@ -263,10 +274,12 @@ absl::Status ClusterVerbs::AwaitMembers(NodeId node, NodeId replaced, bool leavi
     const bool gone = response->groups_voting() == 0 && response->groups_learning() == 0;
     const bool here =
         response->groups_voting() == response->groups() && response->groups_replaced_left() == 0;
+    const NodeId leaver = leaving ? node : replaced;
+    const bool is_listed = leaver != parts_.self && std::ranges::count(Members(), leaver) > 0;
     response->set_done(unknown == 0 && (leaving ? gone : here));
-    if (response->done()) AwaitListed(leaving ? node : replaced, /*listed=*/false, deadline);
-    if (response->done() || parts_.clock.Now() >= deadline - kMemberAnswerTime ||
+    if ((response->done() && !is_listed) || parts_.clock.Now() >= deadline - kMemberAnswerTime ||
         stopping_.load()) {
+      UpdateConnections();
       return absl::OkStatus();
     }
     std::this_thread::sleep_for(kMemberPollInterval);

@@ -132,6 +132,11 @@ bool IsMember(NodeId node, const raft::GroupStatus& control) {
          Has(control.voters_outgoing, node);
 }
 
+bool HasLeft(const NodeRow& row, const std::vector<raft::GroupStatus>& groups) {
+  return row.removed &&
+         std::ranges::none_of(groups, [&row](const auto& one) { return IsMember(row.node, one); });
+}
+
 std::optional<NodeId> Replaced(const std::vector<NodeRow>& nodes,
                                const std::function<bool(NodeId)>& is_member) {
   for (const NodeRow& row : nodes) {

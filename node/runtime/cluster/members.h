@@ -61,4 +61,7 @@ std::optional<NodeId> Replaced(const std::vector<NodeRow>& nodes,
 absl::Status MayRemove(NodeId node, const std::vector<NodeId>& voters,
                        const std::function<bool(NodeId)>& alive);
 
+// The node was removed, and none of these replicas has it any more.
+bool HasLeft(const NodeRow& row, const std::vector<raft::GroupStatus>& groups);
+
 }  // namespace holdfast::node

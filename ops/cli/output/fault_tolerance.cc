@@ -32,6 +32,7 @@ std::string LeaderlessText(const admin::ClusterStatusResponse& status, uint32_t 
     return format("No quorum: {} of {} nodes {} reachable. All mail is refused.", reachable, all,
                   reachable == 1 ? "is" : "are");
   }
+  if (std::string loss = node::QuorumLoss(status); !loss.empty()) return loss;
   if (group == 0) return "the control group has no leader; the configuration cannot be changed";
   return format("group {} has no leader; its mail is delayed", group);
 }

@@ -31,11 +31,12 @@ OTHER_KINDS = {
         "no_secrets_key sessions_full store_damage node_silent node_unavailable node_overloaded clock_off no_leader "
         "disk_nearly_full replication_stalled link_broken histories_differ destination_delays destination_refuses "
         "more_destinations deliveries_stall route_fault address_paused host_avoided pauses_full dkim_record "
-        "domain_check acme_fails fallback_in_use",
+        "domain_check acme_fails fallback_in_use no_quorum",
     "the command lists mail about which a person must decide":
         "held_mail mail_in_doubt dead_letters copies_evicted quarantine mail_expires",
     "the command needs a new certificate": "node_certificate certificate_expires",
     "rebuild.py runs `node rebuild`, and tests/e2e/remote `cluster replace`": "store_unusable",
+    "only_copy.py runs them": "old_store",
     "it ends by itself": "rebuilding",
     "the restart helps only with the root's trust anchor and a validating resolver": "no_dnssec",
     "doctor.py follows each finding's advice": "doctor_finding",
@@ -174,7 +175,7 @@ def primary_down(world):
 def node_drained(world):
     nodes = world.stack.enter_context(cluster_module.Cluster(3, harness.NodeOptions()))
     nodes.start()
-    nodes.wait_home()
+    nodes.settle()
     nodes.nodes[1].cli("node", "drain")
     statements.paste(nodes.nodes[1], wait_for(nodes.nodes[0], "node_drained"))
     statements.wait_gone(nodes.nodes[0], "node_drained")
