@@ -25,6 +25,7 @@ constexpr absl::Duration kDamagedStoreRetry = absl::Minutes(10);
 // If the cluster may need this node for its quorum.
 constexpr absl::Duration kNeededStoreRetry = absl::Seconds(30);
 constexpr absl::Duration kStorageRetry = absl::Seconds(1);
+constexpr absl::Duration kRestartPause = absl::Seconds(10);  // If the last restart did not help.
 constexpr absl::Duration kUnsupervisedWait = absl::Seconds(15);  // Over kSilenceBeforeRebuild.
 constexpr absl::Duration kVerificationWait = absl::Hours(1);
 // Whatever else fills the disk may soon be gone.
@@ -73,9 +74,10 @@ absl::Status StoreWait::RequestRebuild(const peer_call::Rebuild& request) {
 }
 
 absl::StatusOr<bool> StoreWait::FindStore() const {
+  // A store below the mount point is not the one that this node has used.
+  HOLDFAST_RETURN_IF_ERROR(CheckMounted(data_dir_));
   HOLDFAST_ASSIGN_OR_RETURN(const bool exists, NodeStoreExists(node_.settings, clock_));
   if (exists) return true;
-  HOLDFAST_RETURN_IF_ERROR(CheckMounted(data_dir_));
   if (const absl::Status made = EnsureDataDirectory(data_dir_); !made.ok())
     return absl::UnavailableError(made.message());
   return false;
@@ -127,6 +129,7 @@ absl::Status StoreWait::Try(const std::function<absl::Status()>& open) {
   if (absl::IsUnavailable(loaded) || node_.store != nullptr)
     return RestartWith(node_.process.reexecute);
   absl::Status status = loaded.ok() ? open() : loaded;
+  if (absl::IsAlreadyExists(status)) return RestartWith(node_.process.restart);  // A late mount.
   // A failed read can look like damage, so damage must show twice, on storage that works.
   if (absl::IsDataLoss(status) && loaded.ok() && node_.store == nullptr) {
     HOLDFAST_RETURN_IF_ERROR(reads_.Check(clock_.SinceBoot()));
@@ -258,8 +261,15 @@ absl::Status StoreWait::RestartAfter(const absl::Status& error) {
       (!absl::IsUnavailable(error) && reason.find(data_dir_) == std::string::npos))
     return error;
   SetCause(absl::UnavailableError(reason));
-  std::this_thread::sleep_for(absl::ToChronoMilliseconds(kStorageRetry));
+  const absl::Duration pause = failures_ < kFailuresBeforeReadProbe ? kStorageRetry : kRestartPause;
+  for (; clock_.SinceBoot() - cause_since_ < pause; std::this_thread::sleep_for(kRebuildPoll)) {
+    if (give_up_()) return absl::CancelledError("stopped while it waited for its store");
+  }
+  is_waiting_ = false;
   RecordStorageError(data_dir_);
+  // If this fails, a new store could not be written either.
+  if (const MutexLock lock(mutex_); requested_)
+    WriteRebuildRequest(data_dir_, *requested_).IgnoreError();
   return RestartWith(node_.process.reexecute);
 }
 

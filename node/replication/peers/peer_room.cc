@@ -460,6 +460,7 @@ absl::StatusOr<FirstNodes> PeerRoom::Form(const std::function<bool()>& give_up) 
   absl::Duration next_notice = clock_.SinceBoot();
   while (true) {
     HOLDFAST_RETURN_IF_ERROR(FormingRound());
+    if (give_up()) return absl::CancelledError("stopped while it waited for the other nodes");
     std::string missing;
     FormingRecord record;
     {
@@ -482,7 +483,6 @@ absl::StatusOr<FirstNodes> PeerRoom::Form(const std::function<bool()>& give_up) 
     }
     tell_waiting_(format("this node waits for node{} {}: a new cluster forms when all are running",
                          missing.find(',') == std::string::npos ? "" : "s", missing));
-    if (give_up()) return absl::CancelledError("stopped while it waited for the other nodes");
     std::this_thread::sleep_for(absl::ToChronoMilliseconds(kFormingPause));
   }
 }
@@ -544,8 +544,8 @@ absl::StatusOr<FirstNodes> PeerRoom::Join(const std::function<bool()>& give_up) 
                    settings_.node_id.value())}});
     }
     tell_waiting_("this node is waiting to be added to its cluster");
-    if (give_up()) return absl::CancelledError("stopped while it waited to join");
     std::this_thread::sleep_for(absl::ToChronoMilliseconds(kFormingPause));
+    if (give_up()) return absl::CancelledError("stopped while it waited to join");
   }
 }
 

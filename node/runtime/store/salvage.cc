@@ -347,6 +347,10 @@ absl::Status SalvageUnconfirmed(const SalvageOptions& options, const Unconfirmed
     HOLDFAST_ASSIGN_OR_RETURN(const auto store,
                               raft::RawStore::Open(directory, {.only_group = group}));
     GroupSalvage(*store, group, files, lists, of_groups, &only).Run();
+    for (const std::string& damage : store->damage()) {
+      if (std::ranges::count(outline->damage(), damage) == 0)
+        of_groups.add_problems(MendUtf8(damage));
+    }
   }
   return FinishExport(*outline, std::move(of_groups), files, lists).status();
 }

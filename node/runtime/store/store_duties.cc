@@ -19,6 +19,7 @@
 #include "node/runtime/store/salvage.h"
 #include "proto/salvage.pb.h"
 #include "queue/queue_view.h"
+#include "raft/storage/rocksdb_store.h"
 
 namespace holdfast::node {
 namespace {
@@ -33,6 +34,14 @@ std::optional<salvage::Report> ReportOfExport(const std::string& directory) {
   salvage::Report report;
   if (!google::protobuf::util::JsonStringToMessage(text.str(), &report).ok()) return std::nullopt;
   return report;
+}
+
+// An error of the system may end, and the export is then incomplete for no reason.
+std::string ReadErrorOf(const salvage::Report& report) {
+  for (const std::string& problem : report.problems()) {
+    if (raft::ReportsSystemError(problem)) return problem;
+  }
+  return "";
 }
 
 }  // namespace
@@ -107,7 +116,10 @@ absl::StatusOr<StoreComparison> StoreDuties::Compare(const std::string& path) {
 }
 
 absl::Status StoreDuties::Export(const std::string& path, const std::string& into) {
-  HOLDFAST_ASSIGN_OR_RETURN(const StoreComparison comparison, Compare(path));
+  HOLDFAST_ASSIGN_OR_RETURN(StoreComparison comparison, Compare(path));
+  // The comparison lacks the groups that it could not read.
+  for (uint32_t group = 1; group <= parts_.queue_groups; ++group)
+    comparison.confirmed.try_emplace(GroupId{group}, 0);
   const auto has_row = [this](GroupId group, std::string_view key) {
     return GroupReader(*parts_.groups.Rows(group)).Get(key).has_value();
   };
@@ -131,17 +143,20 @@ Problem StoreDuties::ProblemOf(const std::string& path) {
   const std::string into = path + "/unconfirmed";
   std::optional<salvage::Report> report = ReportOfExport(into);
   Failure& failure = failed_exports_[path];
-  if (!report && parts_.clock.SinceBoot() >= failure.retry_at) {
+  const auto is_final = [&report] { return report && ReadErrorOf(*report).empty(); };
+  if (!is_final() && parts_.clock.SinceBoot() >= failure.retry_at) {
     failure.status = Export(path, into);
     report = ReportOfExport(into);
-    if (!report) failure.retry_at = parts_.clock.SinceBoot() + kExportRetry;
+    if (!is_final()) failure.retry_at = parts_.clock.SinceBoot() + kExportRetry;
   }
-  if (!report)
+  const bool has_mail =
+      report && report->messages() + report->mailing_recipients() + report->damaged() > 0;
+  if (!is_final() && !has_mail)
     return {Problem::kOldStore, "",
             format("the old store {} may have the only copy of some mail "
                    "(docs/runbooks/salvage.md). Its export has failed: {}",
-                   name, Message(failure.status))};
-  if (report->messages() + report->mailing_recipients() + report->damaged() == 0)
+                   name, report ? ReadErrorOf(*report) : Message(failure.status))};
+  if (!has_mail)
     return {Problem::kOldStore,
             "",
             format("the old store {} could not be compared completely, but the cluster has had all "
@@ -153,8 +168,9 @@ Problem StoreDuties::ProblemOf(const std::string& path) {
           "",
           format("the old store {} has mail that the cluster may never have had (messages: {}, "
                  "damaged: {}, recipients of mailings: {}). It is imported as held, because "
-                 "releasing it may cause duplicates",
-                 name, report->messages(), report->damaged(), report->mailing_recipients()),
+                 "releasing it may cause duplicates{}",
+                 name, report->messages(), report->damaged(), report->mailing_recipients(),
+                 is_final() ? "" : ". It may have more: " + ReadErrorOf(*report)),
           {"queue import", {std::filesystem::absolute(into)}, {{"reason", name}}},
           "; run "};
 }

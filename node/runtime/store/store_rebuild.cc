@@ -149,6 +149,11 @@ std::optional<StoreRebuild::Progress> StoreRebuild::OwnObstacle(bool discard) {
   }
   if (const absl::Status same = room_.CheckFormationOfPeers(); !same.ok()) return RefusedWith(same);
   if (is_commanded()) return std::nullopt;
+  if (!room_.loaded().ok() && !absl::IsFailedPrecondition(room_.loaded()) &&
+      StoreContentBytes(data_dir_) > 0)
+    return Progress{Progress::kRefused,
+                    "without the file `forming`, the store may be of another formation",
+                    {"node rebuild"}};
   if (const size_t count = KeptStores(data_dir_).size() + OldStores(data_dir_).size();
       count >= kReplacedStoresMax)
     return Progress{Progress::kRefused,

@@ -111,6 +111,13 @@ def a_single_node_waits_for_its_disk():
     with sink_module.Sink() as sink, harness.Node(harness.NodeOptions(
             defaults=True, routes={"*": f"[127.0.0.1]:{sink.port}"}, environment={"HOLDFAST_SUPERVISED": "1"})) as node:
         expect_waits_for_disks(damage_world.World([node], sink))
+        # Nor does it use a store that was left below the mount point.
+        node.kill()
+        subprocess.run(["umount", node.data], check=True)
+        shutil.copytree(node.directory / "disk" / "store", node.data / "store")
+        wait_says(node, "is not mounted")
+        (node.directory / "record" / "own-file-system").unlink()
+        wait_until(node.ready, SECONDS, node.log_tail)
 
 
 def two_formations_refuse_each_other(first_programs=(TODAY,) * 3):
@@ -194,11 +201,17 @@ def a_clone_and_a_fourth_old_store_need_a_command():
         for number in (1, 2, 3):
             shutil.copytree(second.data / "store", second.data / f"kept-before-rebuild-{number}" / "store")
         shutil.rmtree(second.data / "store")
+        unreadable = second.data / "kept-before-rebuild-3" / "store" / "000999.log"
+        unreadable.symlink_to(unreadable)
         wait_says(second, "already has 3 old stores")
         second.cli("node", "rebuild")
         rebuilds.wait_rebuilt(second, first, 1)
         expect_equal(len(list(second.data.glob("kept-*/store"))), 3, "kept stores")
-        concern = statements.wait_for(first, "old_store")
+        concern = statements.wait_for(second, "old_store")
+        expect("symbolic links" in concern["text"] and "delete-store" not in concern["command"], f"{concern}")
+        unreadable.unlink()
+        damage_world.restart(second)
+        concern = statements.wait_for(second, "old_store")
         expect("node delete-store" in concern["command"], f"{concern}")
         statements.paste(second, concern)
         expect_equal(len(list(second.data.glob("kept-*"))), 2, "kept stores")
