@@ -281,5 +281,5 @@ def started(links: netns.Links) -> Iterator[Site]:
             site.wait(lambda: site.node(1).cli("destination", "pause", PAUSED_DOMAIN, "--for", "12h", "--reason",
                                                "test", check=False).returncode == 0, "deliveries are paused")
             yield site
-        except cases.CaseFailed as error:
+        except (cases.CaseFailed, subprocess.SubprocessError) as error:
             raise cases.CaseFailed(f"{error}\nlogs and disks: {site.save_evidence()}") from error

@@ -215,12 +215,16 @@ class Plan:
         return [node for begin in self.begins if issubclass(KINDS[begin.kind], fault) for node in begin.nodes]
 
 
-# With 0.5.0, the first erased all mail, and the second left all nodes down.
+# With 0.5.0, the first erased all mail, and the second left all nodes down. In the others, which seeds rarely draw,
+# a restored quorum lacks mail that only the third node has.
 FIXED = {
     "late-disks": Plan([Begin("power loss", NODES, 0, 0), Begin("unmounted disk", NODES, 0, 0)],
                        [End("power loss", 1, 0), End("power loss", 2, 0), End("power loss", 3, 15),
                         *(End("unmounted disk", node, 45) for node in NODES)]),
     "failed-syncs": Plan([Begin("I/O errors", NODES, 0, 10)], [End("I/O errors", node, 0) for node in NODES]),
+    **{name: Plan([Begin(kind, (1,), 0.4, 0), Begin("old image", (2, 3), 0, 0)],
+                  [End("old image", 2, 0), End("old image", 3, 14), End(kind, 1, 35)])
+       for name, kind in (("only-copy", "kill -9"), ("only-copy-damaged", "damaged log"))},
 }
 
 

@@ -153,7 +153,8 @@ def import_missing(site, missing, exports):
     expect(not lost, f"{len(lost)} of {len(site.accepted)} accepted messages were erased: {' '.join(lost)}")
     for export in {exports[identity].parent for identity in missing}:
         files = [str(exports[identity]) for identity in missing if exports[identity].parent == export]
-        site.wait(lambda: any(node.cli("queue", "import", *files, "--reason", "test", check=False).returncode == 0
+        site.wait(lambda: any(node.cli("queue", "import", *files, "--reason", "test", check=False,
+                                       timeout=chaos_machines.SECONDS).returncode == 0
                               for node in site.nodes if node.accepts()), "the import succeeds")
     cases.expect_equal(sorted(drain(site, missing)), [], "imported mail that is not delivered")
 
