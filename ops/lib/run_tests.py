@@ -1,4 +1,4 @@
-"""Runs the quick tests, with --extended those of CI, or with --all every test outside `ops/dev soak`.
+"""Runs the quick tests, with --checks or --extended CI's other tiers, or with --all every test outside soak.
 
 Each test is printed as it finishes, also into build/test.log or build/test-extended.log. The last line is
 `N passed, N failed`, and counts cases. Seeds are fixed; `ops/dev soak` tries fresh ones.
@@ -25,7 +25,7 @@ from test_tiers import Step, Target
 EXPENSIVE_SHOWN = 20
 PROCESS_TEST_CPU_SECONDS_MAX = 60
 # From an empty cache on two cores.
-MINUTES_MAX = {"quick": 25, "extended": 45, "all": 90}
+MINUTES_MAX = {"checks": 5, "quick": 25, "extended": 45, "all": 90}
 
 
 class Run:
@@ -160,9 +160,19 @@ def check_sources(run: Run) -> None:
     run.build("analysis of all targets", "opt", ["//..."], "--nobuild", "--build_manual_tests")
 
 
+def run_checks(run: Run) -> str:
+    """The quick checks that need more packages than the quick tests do. Returns what it left out."""
+    run.command("flake8, mypy", sys.executable, "ops/lint/linters.py", "--only=python")
+    run.command("Biome", "ops/dev", "console", "lint")
+    run.command("documentation site", "ops/dev", "docs")
+    return "all tests."
+
+
 def run_quick(run: Run) -> str:
     """Returns what it left out."""
     check_sources(run)
+    if run.failed:
+        return "all tests, because a check failed."
     run_steps(run, test_tiers.QUICK)
     others = [target for target in run.targets if not target.quick]
     processes = sum(target.has("e2e") for target in others)
@@ -172,10 +182,9 @@ def run_quick(run: Run) -> str:
 
 def run_extended(run: Run, steps: tuple[Step, ...], oracle: str | None, omitted: int) -> str:
     """Returns what it left out. Work without time limits runs beside the tests, at the lowest priority."""
-    check_sources(run)
-    run.command("flake8, mypy", sys.executable, "ops/lint/linters.py", "--only=python")
-    run.command("Biome", "ops/dev", "console", "lint")
-    run.command("documentation site", "ops/dev", "docs")
+    if steps is test_tiers.ALL:
+        run_checks(run)
+        check_sources(run)
     # clang-tidy cannot use Bazel while it runs tests.
     run.command("generated headers", "ops/dev", "ide")
     if not run.failed:
@@ -208,9 +217,11 @@ def make_parser() -> argparse.ArgumentParser:
                         help="only these tests, of any tier: a directory, a file or a name such as bulk/webhooks")
     tiers = parser.add_mutually_exclusive_group()
     tiers.add_argument("--extended", dest="tier", action="store_const", const="extended", default="quick",
-                       help="what CI runs: linters, unit tests with sanitizers, the process tests of tests/gate.txt")
+                       help="clang-tidy, unit tests with sanitizers, and the process tests of tests/gate.txt")
+    tiers.add_argument("--checks", dest="tier", action="store_const", const="checks",
+                       help="flake8, mypy, Biome and the documentation site")
     tiers.add_argument("--all", dest="tier", action="store_const", const="all",
-                       help="also the other process tests, and the quick unit tests without sanitizers")
+                       help="the three tiers of CI, and the other process tests")
     parser.add_argument("--repeat", type=int, metavar="N", help="run the named tests N times, beside a CPU load")
     parser.add_argument("--oracle", metavar="DIR", help="directory of other projects' test data: see CONTRIBUTING.md")
     return parser
@@ -239,10 +250,12 @@ def main() -> int:
     with open(ROOT / "build" / ("test.log" if quick else "test-extended.log"), "w") as log:
         run = Run(targets, log)
         if options.names:
-            run_steps(run, test_tiers.NAMED if quick else steps, options.repeat)
+            run_steps(run, test_tiers.NAMED if quick else test_tiers.ALL, options.repeat)
             left_out = "all tests with other names."
         elif quick:
             left_out = run_quick(run)
+        elif options.tier == "checks":
+            left_out = run_checks(run)
         else:
             left_out = run_extended(run, steps, options.oracle, len(selected) - len(targets))
         return run.finish(MINUTES_MAX[options.tier], left_out)

@@ -52,7 +52,7 @@ def every_target_runs_at_most_once_in_each_build():
     tags = ("e2e", "quick", "heavy", "noasan", "sanitized", "tsan")
     for label, compiled, *chosen in itertools.product(("//base:x", "//new:x"), *[(False, True)] * (len(tags) + 1)):
         target = Target(label, frozenset(itertools.compress(tags, chosen)), compiled)
-        for steps in (test_tiers.EXTENDED, test_tiers.ALL, test_tiers.NAMED):
+        for steps in (test_tiers.ALL, test_tiers.NAMED):
             builds = [step.config for step in steps if step.takes(target)]
             expect(builds and len(builds) == len(set(builds)), f"{target} runs in {builds}")
 

@@ -43,14 +43,13 @@ class Step:
 
 # Process tests mostly wait for timers, so six fit on two cores.
 QUICK = (Step("unit tests, quick process tests", "opt", 6, lambda one: one.quick),)
-# Unit tests are compiled only with the sanitizers.
 EXTENDED = (
-    Step("process tests", "opt", 6, lambda one: one.optimised_only and not one.heavy),
-    Step("heavy process tests, simulations", "opt", 2, lambda one: one.optimised_only and one.heavy),
+    Step("process tests", "opt", 6, lambda one: one.optimised_only and not one.heavy and not one.quick),
+    Step("heavy process tests, simulations", "opt", 2, lambda one: one.optimised_only and one.heavy and not one.quick),
     Step("unit tests and holdfastd, ASan and UBSan", "asan", 3, lambda one: not one.optimised_only),
     Step("threaded code, TSan", "tsan", 2, lambda one: one.has("tsan")),
 )
-ALL = (Step("unit tests, optimised", "opt", 6, lambda one: one.quick and not one.optimised_only), *EXTENDED)
+ALL = (*QUICK, *EXTENDED)
 # For tests that were asked for by name, whatever their tier.
 NAMED = (
     Step("tests", "opt", 6, lambda one: not one.heavy and not one.has("sanitized")),
