@@ -200,7 +200,7 @@ FaultTolerance FaultToleranceOf(const admin::ClusterStatusResponse& cluster) {
   Voters voters = VotersOf(cluster);
   FaultTolerance tolerance = ToleranceOf(voters);
   if (tolerance.failures < 0) {
-    // Each group may lack another voter, or do without a node that is being rebuilt. Mail then flows.
+    // Mail flows if each group lacks another voter, or does without a node that is being rebuilt.
     const bool all_commit = std::ranges::all_of(
         cluster.groups(), [](const auto& one) { return SpareVoters(one) >= 0; });
     voters.voting = voters.running & ~voters.stalled & ~(all_commit ? 0 : voters.rebuilding);

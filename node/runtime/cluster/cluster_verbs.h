@@ -101,9 +101,9 @@ class ClusterVerbs {
   bool IsAlive(NodeId node) const;
   // Whether every group can spare it, by the list of that version.
   absl::Status MayRemoveNow(NodeId node, uint64_t* version) const;
-  // With this node, ascending. Derived from what it has applied, because its connections follow later.
+  // With this node, ascending. From the applied state, because the connections follow later.
   std::vector<NodeId> Members() const;
-  // Has the connections follow now, so that a removed node is refused once the caller has its answer.
+  // Updates the connections, so that a removed node is refused once the caller has its answer.
   void UpdateConnections() const;
   // Counts how far the groups are, until `done` says that it is enough.
   absl::Status AwaitMembers(NodeId node, NodeId replaced, bool leaving, absl::Time deadline,
