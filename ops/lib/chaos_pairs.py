@@ -8,6 +8,7 @@ import contextlib
 import dataclasses
 import errno
 import random
+import re
 
 import cases
 import chaos_disks
@@ -160,9 +161,18 @@ class Clone(Outage):
             self.node.copy_disk(self.clone.disk.files)
         self.clone.power_on()
 
+    def has_replaced_original(self) -> bool:
+        """A whole copy of a stopped node is a node that has moved. The original's store is then out of date."""
+        moved = re.compile(f" event=peer_moved .* to={re.escape(self.clone.options.address)}:")
+        return not self.is_empty() and any(moved.search(node.log_text()) for node in self.cluster.nodes)
+
     def end(self) -> None:
         self.clone.power_off()
         super().end()
+
+
+def has_spoiled_store(fault: chaos_faults.Fault) -> bool:
+    return isinstance(fault, LostData) or (isinstance(fault, Clone) and fault.has_replaced_original())
 
 
 KINDS: dict[str, type[chaos_faults.Fault]] = {
@@ -209,10 +219,6 @@ class Plan:
     begins: list[Begin]
     ends: list[End]
     has_tables: bool = False  # Otherwise the cluster is so young that all mail is in write-ahead logs.
-
-    def victims(self, fault: type[chaos_faults.Fault]) -> list[int]:
-        """Once for each fault of that class."""
-        return [node for begin in self.begins if issubclass(KINDS[begin.kind], fault) for node in begin.nodes]
 
 
 # With 0.5.0, the first erased all mail, and the second left all nodes down. In the others, which seeds rarely draw,

@@ -68,7 +68,7 @@ def begin_together(site, faults):
 
 
 def apply(site, plan):
-    """Returns the messages that the faults have destroyed."""
+    """Returns the faults, and the messages that they have destroyed."""
     site.enqueue(12)
     if plan.has_tables:
         site.write_tables()
@@ -83,7 +83,7 @@ def apply(site, plan):
         say(f"ends on node {end.node}: {end.kind}")
         faults[end.kind][end.node].end()
         site.offer_for(end.pause_seconds)
-    return destroyed
+    return [fault for by_node in faults.values() for fault in by_node.values()], destroyed
 
 
 def advice(nodes):
@@ -141,10 +141,10 @@ def drain(site, wanted):
     return wanted - site.delivered()
 
 
-def expect_self_repair(site, plan, nodes):
+def expect_self_repair(site, nodes, spoiled):
     expect(site.relays(nodes), f"a quorum of stores is intact, but no mail flows\n{site.describe()}")
     # A second rebuild of a node on one day needs a command.
-    if len(nodes) == len(site.nodes) and len(plan.victims(chaos_pairs.LostData)) < 2:
+    if len(nodes) == len(site.nodes) and len(spoiled) < 2:
         site.wait_redundant()
 
 
@@ -174,12 +174,13 @@ def follow_advice(site, nodes, missing):
     return named[1]
 
 
-def judge(site, plan, destroyed):
-    nodes = [site.node(number) for number in site.numbers() if number not in plan.victims(chaos_pairs.LostMachine)]
-    has_quorum = len(set(plan.victims(chaos_pairs.LostData))) <= 1
+def judge(site, faults, destroyed):
+    lost = [fault.node for fault in faults if isinstance(fault, chaos_pairs.LostMachine)]
+    nodes = [node for node in site.nodes if node not in lost]
+    spoiled = [fault.node for fault in faults if chaos_pairs.has_spoiled_store(fault)]
     runbook, exports = None, {}
-    if has_quorum:
-        expect_self_repair(site, plan, nodes)
+    if len(set(spoiled)) <= 1:
+        expect_self_repair(site, nodes, spoiled)
     elif nodes and (runbook := wait_for_mail_or_runbook(site, nodes)):
         say(f"follows {runbook}\n{site.describe()}")
         for node in nodes:
@@ -201,7 +202,7 @@ def judge(site, plan, destroyed):
 
 def run_draw(plan):
     with netns.Links() as links, chaos_machines.started(links) as site:
-        return judge(site, plan, apply(site, plan))
+        return judge(site, *apply(site, plan))
 
 
 def run_all(names, jobs):
