@@ -188,6 +188,8 @@ def judge(site, faults, destroyed):
         exports = salvage(site, nodes)
         RUNBOOKS[runbook](site, nodes)
         expect(site.relays(site.nodes), f"no mail flows after {runbook}\n{site.describe()}")
+    if nodes:
+        site.wait(lambda: any(node.accepts() and site.all_led(node) for node in site.nodes), "each group has a leader")
     if missing := drain(site, site.accepted - destroyed):
         if runbook:
             import_missing(site, missing, exports)
