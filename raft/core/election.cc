@@ -201,6 +201,8 @@ void RaftCore::Impl::AnswerVoteRequest(const Message& message) {
 
 void RaftCore::Impl::CountVote(const Message& message) {
   votes_.try_emplace(message.from, !message.reject);
+  // The rejection of a pre-vote does not say which request it answers, so a grant replaces it.
+  if (role == Role::kPreCandidate && !message.reject) votes_[message.from] = true;
   JointQuorum voters = members.config.voters;
   if (options.mutation == Mutation::kJointNeedsIncomingOnly) voters.outgoing.clear();
   switch (voters.Count(votes_)) {

@@ -256,6 +256,21 @@ TEST(RegressionTest, PreVoteOfALowerTermIsRefusedAloud) {
   EXPECT_EQ(sent[0].term, 5u);
 }
 
+// After a divergence, the host sends outdated pre-votes, whose rejections may always come first.
+TEST(RegressionTest, AGrantedPreVoteReplacesTheRejectionOfAnEarlierOne) {
+  RaftOptions options = OneCore::Options();
+  options.pre_vote = true;
+  OneCore node({1, 2, 3}, options);
+  node.log().set_hard_state({5, NodeId(), 0});
+  ASSERT_TRUE(node.core().Campaign().ok());
+  node.Settle();
+  Message rejection = From(2, MessageType::kPreVoteResponse, 5);
+  rejection.reject = true;
+  ASSERT_TRUE(node.core().Step(rejection).ok());
+  ASSERT_TRUE(node.core().Step(From(2, MessageType::kPreVoteResponse, 6)).ok());
+  EXPECT_EQ(node.core().role(), Role::kCandidate);
+}
+
 // ra#608: a pre-vote, asked or answered, changes neither term nor vote.
 TEST(RegressionTest, PreVoteLeavesNoTrace) {
   RaftOptions options = OneCore::Options();
