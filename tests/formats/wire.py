@@ -71,6 +71,10 @@ READ_PAST = {
     "holdfast.peer_call.Beat: field 251": "an unconfirmed clock: the same",
     "holdfast.peer_call.Probe: field 11": "MAIL and RCPT are asked for: the answer of an older node does not count",
     "holdfast.peer_call.Probe: field 4": "only DNS is asked for: an older node connects too",
+    "holdfast.peer_call.Forming: field 60": "the incarnation: if a node sends none, all take the empty one",
+    "holdfast.peer_call.Hello: field 60": "the origin of a store: an older node compares only incarnations",
+    "holdfast.peer_call.Request: field 300": "a comparison of logs: an older node refuses it, which proves nothing",
+    "holdfast.peer_call.Answer: field 300": "the answer, to those who asked",
     **{f"holdfast.peer_call.Probe: field {number}": "how far a probe got: an older node reads `reached`"
        for number in range(5, 11)},
 }
