@@ -112,14 +112,17 @@ absl::StatusOr<StoreComparison> StoreDuties::Compare(const std::string& path) {
   };
   auto result = CompareStore(path, ProcessesOfPeers(parts_.peers, parts_.clock.SinceBoot()), ask);
   if (stopping_) return absl::CancelledError("the node is stopping");  // Answers may be missing.
+  // A store that cannot be compared must be reported too.
+  if (!result.ok()) return StoreComparison{std::string(Message(result.status())), {}};
   return result;
 }
 
 absl::Status StoreDuties::Export(const std::string& path, const std::string& into) {
   HOLDFAST_ASSIGN_OR_RETURN(StoreComparison comparison, Compare(path));
-  // The comparison lacks the groups that it could not read.
+  // The comparison lacks the groups that it could not read, and damage may have added some.
+  std::map<GroupId, uint64_t> confirmed;
   for (uint32_t group = 1; group <= parts_.queue_groups; ++group)
-    comparison.confirmed.try_emplace(GroupId{group}, 0);
+    confirmed[GroupId{group}] = comparison.confirmed[GroupId{group}];
   const auto has_row = [this](GroupId group, std::string_view key) {
     return GroupReader(*parts_.groups.Rows(group)).Get(key).has_value();
   };
@@ -132,8 +135,7 @@ absl::Status StoreDuties::Export(const std::string& path, const std::string& int
     return absl::OkStatus();
   };
   HOLDFAST_RETURN_IF_ERROR(DeleteStore(into));  // A crash may have left a part of the export.
-  absl::Status done =
-      SalvageUnconfirmed({path, into}, {comparison.confirmed, has_row, may_continue});
+  absl::Status done = SalvageUnconfirmed({path, into}, {confirmed, has_row, may_continue});
   if (!done.ok()) DeleteStore(into).IgnoreError();  // The next attempt deletes it too.
   return done;
 }

@@ -126,7 +126,8 @@ absl::StatusOr<peer_call::Answer> AnswerCompareLog(const raft::Store& store,
   if (asked.entries_size() > kComparedEntriesMax)
     return absl::InvalidArgumentError("too many entries to compare");
   const GroupId group{asked.group()};
-  HOLDFAST_ASSIGN_OR_RETURN(const raft::GroupRecord record, store.LoadGroup(group));
+  // A damaged key can name a group that does not exist.
+  const raft::GroupRecord record = store.LoadGroup(group).value_or(raft::GroupRecord());
   peer_call::Answer answer;
   peer_call::CompareLog& result = *answer.mutable_compare_log();
   result.set_applied(record.applied);

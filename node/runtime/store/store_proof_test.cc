@@ -115,6 +115,16 @@ TEST_F(StoreProofTest, DamageMayHideEntries) {
   ExpectOnlyTheSameProcessesProveIt();
 }
 
+TEST_F(StoreProofTest, AGroupThatDamageHasInventedGetsAnAnswer) {
+  MakeBoth({1}, {1});
+  peer_call::CompareLog asked;
+  asked.set_group(65537);
+  asked.add_entries()->set_index(1);
+  const auto answer = AnswerCompareLog(*member_, asked);
+  ASSERT_TRUE(answer.ok()) << answer.status();
+  EXPECT_EQ(answer->compare_log().equal(), 0u);
+}
+
 TEST_F(StoreProofTest, ARepeatedRebuildCountOverwritesNoStore) {
   for (int round = 0; round < 4; ++round) {
     std::filesystem::create_directories(root_ + "/store/mail");
