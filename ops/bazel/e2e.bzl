@@ -1,4 +1,4 @@
-"""The macro for tests that run real processes. ops/lib/run_tests.py selects them by its tags."""
+"""The macro for tests that run real processes. ops/lib/runner/run_tests.py selects them by its tags."""
 
 PROGRAMS = [
     "//node:holdfastd",
@@ -6,7 +6,7 @@ PROGRAMS = [
 ]
 
 def holdfast_e2e_test(name, quick = False, heavy = False, soak = False, sanitized = False, script = None, args = [], data = [], programs = PROGRAMS, timeout = "long"):
-    """A Python script that reports its cases with ops/lib/cases.py. Six such tests run at a time.
+    """A Python script that reports its cases with ops/lib/results/cases.py. Six such tests run at a time.
 
     CI runs it if it is `quick` or `sanitized`, or if tests/gate.txt lists it.
 

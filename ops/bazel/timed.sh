@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# COMMAND...: runs a test, and appends the CPU time of all its processes to its log, for ops/lib/test_results.py.
+# COMMAND...: runs a test, and appends the CPU time of all its processes to its log, for ops/lib/runner/test_results.py.
 LC_NUMERIC=C
 TIMEFORMAT=$'\nCPU seconds: %U user, %S system'
 time "$@"

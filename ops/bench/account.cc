@@ -8,7 +8,7 @@
 namespace holdfast::bench {
 namespace {
 
-// Addresses are compared as ops/lib/account.py does: whatever the letter case.
+// Addresses are compared as ops/lib/results/account.py does: whatever the letter case.
 std::string KeyOf(const std::string& id, const std::string& recipient) {
   return format("{} {}", id, smtp::ToLowerAscii(recipient));
 }

@@ -1,6 +1,6 @@
 // ops/bench/account.h
 // Tally joins what was offered with what arrived: an acknowledged recipient must end in exactly one
-// of delivered and bounced. It means the same as ops/lib/account.py:
+// of delivered and bounced. It means the same as ops/lib/results/account.py:
 //
 //   delivered   at least one copy that the sink did not leave unanswered
 //   bounced     a notice with action "failed"; "delayed" ends nothing

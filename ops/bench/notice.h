@@ -1,6 +1,6 @@
 // ops/bench/notice.h
 // What the sink reads out of content: the id of our own message, and what a DSN reports (RFC 3464,
-// RFC 6533). It means the same as find_id() and read_notices() of ops/lib/account.py.
+// RFC 6533). It means the same as find_id() and read_notices() of ops/lib/results/account.py.
 //
 // Threads: pure functions. Limits: the caller's, who bounds the content.
 #pragma once

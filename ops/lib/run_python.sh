@@ -8,7 +8,7 @@ if [ -n "${TEST_SRCDIR:-}" ]; then
 else
   root=$(realpath "$(dirname "$(realpath "$0")")/../..")
 fi
-export PYTHONPATH="$root/ops/lib:$root/tests/e2e/lib:$root/ops/monitoring:$root/ops/package:$root/ops/reference"
+export PYTHONPATH="$(printf %s: "$root"/ops/lib/*/)$root/tests/e2e/lib:$root/ops/monitoring:$root/ops/package:$root/ops/reference"
 # For nft, mkfs and postfix.
 export PATH="$PATH:/usr/sbin:/sbin"
 exec /usr/bin/python3 "$@"

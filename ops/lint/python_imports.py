@@ -26,9 +26,12 @@ def check_imports(sources: Mapping[str, str], report: Callable[[str, int, str], 
     # A module of the library may run itself as a helper process.
     scripts = {path for path, text in sources.items() if path.endswith("_test.py") or (
         _is_test(path) and not path.startswith(LIBRARIES) and MAIN_GUARD.search(text))}
-    for path in filter(_is_test, sources):
+    libraries = {path.rpartition("/")[0] for path in sources if path.startswith(LIBRARIES)}
+    for path in sources:
+        if not _is_test(path) and not path.startswith(LIBRARIES):
+            continue
         file = pathlib.PurePath(path)
-        for twin in sorted({f"{library}/{file.name}" for library in LIBRARIES} & sources.keys() - {path}):
+        for twin in sorted({f"{library}/{file.name}" for library in libraries} & sources.keys() - {path}):
             report(path, 1, f"it has the name of {twin}, so one hides the other: rename it")
         for node in ast.walk(ast.parse(sources[path], path)):
             if not isinstance(node, (ast.Import, ast.ImportFrom, ast.Attribute)):
@@ -39,6 +42,6 @@ def check_imports(sources: Mapping[str, str], report: Callable[[str, int, str], 
                 continue
             # Scripts of other directories are not on the path, so Python itself refuses them.
             found = {f"{folder}/{name.partition('.')[0]}.py" for name in _names(node)
-                     for folder in (file.parent, *LIBRARIES)}
+                     for folder in (file.parent, *libraries)}
             for script in sorted(found & scripts):
                 report(path, node.lineno, f"{script} is a test script: move what both need to tests/e2e/lib")

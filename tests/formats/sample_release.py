@@ -2,7 +2,7 @@
 
   ops/dev run tests/formats/sample_release.py RELEASE
 
-Add the release to ops/lib/released.py first. If its feature level stores or sends something new, add a module
+Add the release to ops/lib/nodes/released.py first. If its feature level stores or sends something new, add a module
 like level_5.py to separate_samples.py. Samples that exist are not made again.
 """
 

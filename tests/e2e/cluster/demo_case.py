@@ -16,7 +16,7 @@ import harness
 
 
 def demo():
-    run = subprocess.run([sys.executable, str(harness.ROOT / "ops/lib/demo.py"), "--messages", "80", "--recipients", "300"],
+    run = subprocess.run([sys.executable, str(harness.ROOT / "ops/lib/demo/demo.py"), "--messages", "80", "--recipients", "300"],
                          capture_output=True, text=True, timeout=400, check=False)
     cases.expect_equal(run.returncode, 0, f"exit code; it said:\n{run.stdout[-3000:]}{run.stderr[-2000:]}")
     last = run.stdout.rstrip().splitlines()[-1]
@@ -26,7 +26,7 @@ def demo():
 
 def keep():
     with tempfile.NamedTemporaryFile() as output, subprocess.Popen(
-            [sys.executable, harness.ROOT / "ops/lib/demo.py", "--keep"], stdin=subprocess.PIPE, stdout=output,
+            [sys.executable, harness.ROOT / "ops/lib/demo/demo.py", "--keep"], stdin=subprocess.PIPE, stdout=output,
             bufsize=0) as process:
         def said(pattern):
             text = pathlib.Path(output.name).read_text

@@ -2,7 +2,7 @@
 
 The sink rejects, defers and falls silent, so that copies, bounces and repeats all pass through the account. What it
 must say: nothing lost, changed, bounced twice, or both delivered and bounced. The same records go through
-ops/lib/account.py, which must come to the same figures.
+ops/lib/results/account.py, which must come to the same figures.
 """
 
 import os
@@ -42,7 +42,7 @@ def expect_agreement(result, load, sink):
     ours = account.account(acknowledged, copies, notices)
     expect_equal((result["accepted"], result["delivered"], result["bounced"], result["duplicates"], result["lost"]),
                  (ours.accepted, ours.delivered, ours.bounced, ours.duplicates, len(ours.lost)),
-                 "account of holdfast-bench beside ops/lib/account.py")
+                 "account of holdfast-bench beside ops/lib/results/account.py")
     expect_equal(result["unacknowledged"], ours.unacknowledged, "arrived without a 250")
 
 

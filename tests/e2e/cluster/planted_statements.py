@@ -1,4 +1,4 @@
-"""Each check of ops/lib/statements.py passes on a true statement, and fails on a planted false one."""
+"""Each check of ops/lib/chaos/statements.py passes on a true statement, and fails on a planted false one."""
 
 import contextlib
 import smtplib

@@ -4,7 +4,7 @@ Mail::DKIM, OpenDKIM's opendkim-testmsg, mailauth and rspamd.
     verify({"s._domainkey.shop.example": "v=DKIM1; k=rsa; p=..."}, {"one": content})     # CaseFailed: who refuses what
 
 They ask the name server of the machine, so they run in a network of their own that has nothing but a loopback, where
-that is the server of ops/lib/dns_responder.py.
+that is the server of ops/lib/peers/dns_responder.py.
 """
 
 import json

@@ -248,7 +248,7 @@ def doctor_advises_a_secret_for_the_user_name(site, _):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", metavar="PART", help="of a case's name")
-    parser.add_argument("--written-by", metavar="HOLDFASTD", help="the program of 0.5.0; see ops/lib/released.py")
+    parser.add_argument("--written-by", metavar="HOLDFASTD", help="the program of 0.5.0; see ops/lib/nodes/released.py")
     options = parser.parse_args()
     counter = cases.Cases(options.only)
     chosen = [a_releases_reasons_are_masked] if options.written_by else [

@@ -16,7 +16,7 @@ import tarfile
 import tempfile
 from collections.abc import Iterator
 
-ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
+ROOT = pathlib.Path(__file__).absolute().parents[3]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -48,7 +48,7 @@ def _is_working_tree(release: str) -> bool:
     if release in EARLIER:
         return False
     if f'"{release}"' not in (ROOT / "node/common/version.h").read_text():
-        raise NotThere(f"the working tree is not version {release}: enter that release's commit in ops/lib/released.py")
+        raise NotThere(f"the working tree is not version {release}: enter that release's commit in {__file__}")
     return True
 
 

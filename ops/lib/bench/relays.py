@@ -146,7 +146,7 @@ class Signing(Holdfast):
 
 
 class Postfix:
-    """With the settings of ops/lib/postfix.py. More connections than its own 20 to the next hop make it no faster."""
+    """With the settings of postfix.py. More connections than its own 20 to the next hop make it no faster."""
 
     title = "Postfix"
 

@@ -1,6 +1,6 @@
 """Counting of test cases for scripts: one `ok`, `FAIL` or `skip` line a case, last line `N passed, N failed`.
 
-The last line is what ops/lib/run_tests.py (and any CI) reads: an exit code alone cannot say how many
+The last line is what ops/lib/runner/run_tests.py (and any CI) reads: an exit code alone cannot say how many
 cases really ran.
 """
 

@@ -21,7 +21,7 @@ import urllib.request
 
 import cases
 
-ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
+ROOT = pathlib.Path(__file__).absolute().parents[3]
 READY_SECONDS = 60.0
 STOP_SECONDS = 30.0
 NEWEST_LEVEL = 6  # The highest feature level of today's build, at which its new clusters begin.

@@ -3,7 +3,7 @@
 Once for accepting, with a next hop that is away, and once for relaying end to end. The mail goes through twice. The
 first time nothing disturbs it: that gives the CPU time of all nodes together, and what they count themselves. The
 second time perf looks on, and counts system calls; its samples share the time of each thread out over the parts
-(ops/lib/cpu_parts.py says what belongs to which).
+(ops/lib/bench/cpu_parts.py says what belongs to which).
 
 perf comes with `ops/dev setup profile` and wants root. Without it there are threads instead of parts, and no system
 calls.

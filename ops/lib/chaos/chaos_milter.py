@@ -1,6 +1,6 @@
 """The milter of `ops/dev chaos --features`, on libmilter (pymilter).
 
-  ops/lib/chaos_milter.py SOCKET
+  ops/lib/chaos/chaos_milter.py SOCKET
 
 It rejects a share of the messages, and prints their ids. It marks the others, and selects their stream: if the load
 did that, the removal of the field would change the content that the sink compares.

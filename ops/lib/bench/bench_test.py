@@ -48,9 +48,8 @@ def expect_failure(text, function, *arguments):
 def a_pair_exchanges_values_and_ends_together():
     start = "import bench_pair as p; "
     both = "assert {p.exchange(p.side()), p.side()} == {p.TREE, p.RELEASE}"
-    with mock.patch.dict(os.environ, PYTHONPATH=str(pathlib.Path(bench_pair.__file__).parent)):
-        cases.expect_equal(bench_pair.run(["-c", start + both]), 0, "both get the other's value")
-        cases.expect_equal(bench_pair.run(["-c", start + "p.side() == p.TREE or p.exchange()"]), 1, "one ends early")
+    cases.expect_equal(bench_pair.run(["-c", start + both]), 0, "both get the other's value")
+    cases.expect_equal(bench_pair.run(["-c", start + "p.side() == p.TREE or p.exchange()"]), 1, "one ends early")
     for side, title in {bench_pair.TREE: "one node", bench_pair.RELEASE: bench_rows.release_title("one node")}.items():
         with mock.patch("bench_pair.side", return_value=side):
             cases.expect_equal([row.title for row in rows_of("relay --nodes 1 --at-once")], [title], side)

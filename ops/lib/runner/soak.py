@@ -23,7 +23,7 @@ import time
 import bazel_tests
 import released
 
-ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
+ROOT = pathlib.Path(__file__).absolute().parents[3]
 COUNT_LINE = re.compile(r"^(\d+) passed, (\d+) failed", re.M)
 # What is worth a line of the page: accounts, seeds, fail-over times, skipped cases.
 FIGURE_LINE = re.compile(

@@ -15,7 +15,7 @@ from typing import Any
 from test_results import Result, count_target
 from test_tiers import Target
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 BAZEL = os.environ.get("HOLDFAST_BAZEL", "bazel")
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache"))
 FLAGS = ("--keep_going", "--curses=no", "--show_result=0", "--run_under=//ops/bazel:timed.sh")
