@@ -16,6 +16,7 @@ import cases
 import cpu
 import harness
 import holdfast_bench
+import postfix
 from mail_run import Mail, deliver
 from relays import Holdfast
 
@@ -32,7 +33,8 @@ def resident_mib(pid: int) -> float:
 
 
 def fill(node: harness.Node, count: int, options: argparse.Namespace) -> None:
-    subprocess.run(["/usr/sbin/smtp-source", "-s", str(options.sessions), "-m", str(count), "-l", str(options.bytes),
+    subprocess.run([*postfix.command("smtp-source"),
+                    "-s", str(options.sessions), "-m", str(count), "-l", str(options.bytes),
                     "-d", "-f", "sender@back.test", "-t", "user@far.test", f"127.0.0.1:{node.smtp_port}"],
                    check=True, timeout=3600)
 

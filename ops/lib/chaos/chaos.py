@@ -99,8 +99,7 @@ class Chaos:
         self.directory = directory
         self.timeline = Timeline()
         self.counter = cases.Cases()
-        tools = [tool for tool in TOOLS if shutil.which(tool)]
-        self.loads = chaos_world.Loads(self.targets, directory, options.rate, tools)
+        self.loads = chaos_world.Loads(self.targets, directory, options.rate, TOOLS)
         self.mail = CheckMail(options, self.loads, sink, self.timeline)
         self.rng = random.Random(f"statements {options.seed}")  # Its own, so that a seed keeps its faults.
         self.done = {}  # Kind -> how often.
@@ -399,7 +398,7 @@ def replay_command(options):
 
 
 def main():
-    # Where nft and smtp-source are, which tests don't look into by themselves.
+    # Where nft is, which tests don't look into by themselves.
     os.environ["PATH"] = os.environ.get("PATH", "/usr/bin:/bin") + ":/usr/sbin:/sbin"
     options = parse()
     if not netns.inside() and not options.proxies:

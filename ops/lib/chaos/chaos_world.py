@@ -19,6 +19,7 @@ import cluster as cluster_module
 import harness
 import holdfast_bench
 import netns
+import postfix
 import proxy
 
 CLUSTER_ID = "chaos"
@@ -291,8 +292,8 @@ def _smtp_source(directory, target, number, count=10):
     content = directory / f"{identity}.eml"
     content.write_text(f"{account.ID_FIELD}: {identity}\nMessage-ID: <{identity}@source.test>\nSubject: {identity}\n"
                        "From: <sender@back.test>\n\nOne of several.\n.\nWith a dot.\n")
-    command = ["smtp-source", "-N", "-s", "2", "-m", str(count), "-f", "sender@back.test", "-M", "client.test", "-F",
-               str(content), "-t", f"u{number}@source.test", f"inet:{target}"]
+    command = [*postfix.command("smtp-source"), "-N", "-s", "2", "-m", str(count), "-f", "sender@back.test",
+               "-M", "client.test", "-F", str(content), "-t", f"u{number}@source.test", f"inet:{target}"]
     done = _ended_well(command)
     content.unlink()
     return [account.Acknowledged(identity, "sender@back.test", f"{place}u{number}@source.test")

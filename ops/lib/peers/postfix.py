@@ -1,7 +1,7 @@
 """A private Postfix: its own configuration, queue and log below a temporary directory, on loopback ports.
 
-It shares nothing with a Postfix that the machine may run: `ops/dev setup` installs the package without
-configuration. It is the receiving server of interop tests and the yardstick of `ops/dev bench relay`.
+It shares nothing with a Postfix that the machine may run: `ops/dev setup` only unpacks the
+package. It is the receiving server of interop tests and the yardstick of `ops/dev bench relay`.
 Postfix's master must be started by root.
 """
 
@@ -9,7 +9,6 @@ import contextlib
 import fcntl
 import os
 import pathlib
-import pwd
 import re
 import shutil
 import signal
@@ -19,18 +18,26 @@ from collections.abc import Iterator
 
 import cases
 import harness
+import unpacked
 
-DAEMONS = "/usr/lib/postfix/sbin"
+# Accounts that every Debian system has stand in for those that the package would create.
+USER, GROUP = "daemon", "mail"
+# Every main.cf needs these lines, also that of a single command.
+ACCOUNTS = f"mail_owner = {USER}\nsetgid_group = {GROUP}\n"
+QUEUE_DIRECTORIES = ("active", "bounce", "corrupt", "defer", "deferred", "flush", "hold", "incoming", "maildrop",
+                     "private", "public", "saved", "trace")
 
 MAIN = """compatibility_level = 3.6
 queue_directory = {directory}/queue
 data_directory = {directory}/data
 maillog_file = {directory}/mail.log
 maillog_file_prefixes = {directory}
-command_directory = /usr/sbin
-daemon_directory = {daemons}
-mail_owner = postfix
-setgid_group = postdrop
+command_directory = {directory}/sbin
+daemon_directory = {directory}/lib/sbin
+shlib_directory = {directory}/lib
+meta_directory = {directory}/config
+import_environment = MAIL_CONFIG TZ LANG=C POSTLOG_SERVICE POSTLOG_HOSTNAME LD_LIBRARY_PATH={directory}/lib
+export_environment = MAIL_CONFIG TZ LANG LD_LIBRARY_PATH={directory}/lib
 myhostname = postfix.test
 mydestination =
 inet_interfaces = 127.0.0.1
@@ -77,10 +84,21 @@ postlog unix-dgram n - n - 1 postlogd
 """
 
 
+def _unpacked(path: str) -> pathlib.Path:
+    return unpacked.find(f"holdfast-unpacked/postfix/usr/{path}")
+
+
+def command(name: str) -> list[str]:
+    """The start of a command line for one of Postfix's commands, such as smtp-source or postmap."""
+    return ["env", f"LD_LIBRARY_PATH={_unpacked('lib/postfix')}", str(_unpacked(f"sbin/{name}"))]
+
+
 def available():
     """Why Postfix cannot be used here, or an empty string."""
-    if not pathlib.Path("/usr/sbin/postfix").exists():
-        return "Postfix is not installed: run ops/dev setup test"
+    try:
+        command("postfix")
+    except FileNotFoundError as error:
+        return str(error)
     if os.getuid() != 0:
         return "Postfix's master must be started by root"
     return ""
@@ -108,28 +126,28 @@ class Postfix:
         self.port = harness.free_port()
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-postfix-", dir="/tmp"))
         os.chmod(self.directory, 0o755)  # Postfix's own user must be able to enter.
-        for name in ("config", "queue", "data"):
+        # Copies, because that user may not enter the home directory with the cache.
+        shutil.copytree(_unpacked("lib/postfix"), self.directory / "lib", symlinks=True)
+        shutil.copytree(_unpacked("sbin"), self.directory / "sbin", symlinks=True)
+        for name in ("config", "queue", "queue/pid"):
             (self.directory / name).mkdir()
-        owner = pwd.getpwnam("postfix")
-        os.chown(self.directory / "data", owner.pw_uid, owner.pw_gid)
+        for name in ("data", *(f"queue/{queue}" for queue in QUEUE_DIRECTORIES)):
+            (self.directory / name).mkdir(0o700)
+            shutil.chown(self.directory / name, USER, GROUP)
         (self.directory / "config" / "main.cf").write_text(
-            _without_overridden(MAIN.format(directory=self.directory, daemons=DAEMONS, relay_port=relay_port) + extra))
+            _without_overridden(ACCOUNTS + MAIN.format(directory=self.directory, relay_port=relay_port) + extra))
         (self.directory / "config" / "master.cf").write_text(MASTER.format(port=self.port) + services)
 
-    def _control(self, verb):
-        return subprocess.run(["/usr/sbin/postfix", "-c", str(self.directory / "config"), verb],
-                              capture_output=True, text=True, timeout=60, check=False)
-
     def __enter__(self):
-        run = self._control("start")
-        if run.returncode != 0:
-            log = self.log_text()
+        try:
+            self._start_master()
+        except cases.CaseFailed:
             self._remove()
-            raise cases.CaseFailed(f"Postfix does not start: {run.stdout}{run.stderr}{log[-2000:]}")
+            raise
         return self
 
     def __exit__(self, *_):
-        self._control("stop")
+        self._end_master()
         self._remove()
 
     def _remove(self):
@@ -138,7 +156,7 @@ class Postfix:
 
     def restart_with(self, name: str, value: str) -> None:
         """Changes a setting; what waits is tried anew."""
-        self._control("stop")
+        self._end_master()
         main = self.directory / "config" / "main.cf"
         main.write_text(_without_overridden(f"{main.read_text()}{name} = {value}\n"))
         self._start_master()
@@ -154,20 +172,19 @@ class Postfix:
 
     def _start_master(self) -> None:
         """The previous master's second lock, and the ports of its daemons, are released later than its first lock."""
-        command = [f"{DAEMONS}/master", "-c", str(self.directory / "config"), "-w"]
-        cases.wait_until(lambda: subprocess.run(command, timeout=60, check=False).returncode == 0, 30,
+        config, lib = self.directory / "config", self.directory / "lib"
+        for path in config.iterdir():
+            os.utime(path, (0, 0))  # Postfix waits before it reads a file that has just changed.
+        master = ["env", f"LD_LIBRARY_PATH={lib}", f"{lib}/sbin/master", "-c", str(config), "-w"]
+        cases.wait_until(lambda: subprocess.run(master, timeout=60, check=False).returncode == 0, 30,
                          lambda: f"Postfix starts: {self.log_text()[-2000:]}")
 
     @contextlib.contextmanager
     def running_with(self, files: dict[str, str]) -> Iterator[None]:
-        """Runs with other configuration files, an empty queue and an empty log, and is stopped afterwards.
-
-        It starts the master directly: the checks of `postfix start` take longer than a short test."""
+        """Runs with other configuration files, an empty queue and an empty log, and is stopped afterwards."""
         self._end_master()
         for name, text in files.items():
-            path = self.directory / "config" / name
-            path.write_text(text)
-            os.utime(path, (0, 0))  # Postfix waits before it reads a file that has just changed.
+            (self.directory / "config" / name).write_text(text)
         for name in ("incoming", "active", "deferred", "defer", "bounce"):
             for path in (self.directory / "queue" / name).rglob("*"):
                 if path.is_file():
@@ -188,7 +205,7 @@ class Postfix:
 
     def flush(self) -> None:
         """Starts a delivery attempt for all deferred mail."""
-        subprocess.run(["/usr/sbin/postqueue", "-c", str(self.directory / "config"), "-f"], capture_output=True,
+        subprocess.run([*command("postqueue"), "-c", str(self.directory / "config"), "-f"], capture_output=True,
                        timeout=60, check=True)
 
     def queue_empty(self, queues=("maildrop", "incoming", "active", "deferred", "hold")):

@@ -76,9 +76,9 @@ def samples_agree_with_postmap():
     with started_node() as node:
         source = node.directory / "relay_recipients"
         source.write_text("\n".join(lines) + "\n")
-        (node.directory / "main.cf").write_text("")
+        (node.directory / "main.cf").write_text(postfix.ACCOUNTS)
         os.utime(node.directory / "main.cf", (0, 0))  # Postfix waits before it reads a file that has just changed.
-        postmap = ["/usr/sbin/postmap", "-c", str(node.directory)]
+        postmap = [*postfix.command("postmap"), "-c", str(node.directory)]
         tools.run_client([*postmap, f"hash:{source}"])
         found = tools.run_client([*postmap, "-q", "-", f"hash:{source}"], "\n".join(samples).encode() + b"\n")
         known = {line.split("\t")[0] for line in found.splitlines()}

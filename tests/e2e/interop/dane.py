@@ -26,6 +26,7 @@ import emails
 import harness
 import mta_sts_world
 import netns
+import postfix
 import scripted_smtp
 import signed_dns
 from cases import expect, expect_equal, wait_until
@@ -225,8 +226,9 @@ def word_of_postfix(world: World, row: Row) -> str:
     """What its own client says of the host, by the machine's validating resolver."""
     configuration = world.directory / "postfix"
     configuration.mkdir(exist_ok=True)
-    (configuration / "main.cf").write_text("smtp_dns_support_level = dnssec\n")
-    run = subprocess.run(["posttls-finger", "-c", "-t", "20", "-l", "dane", "-L", "summary,certmatch,verbose",
+    (configuration / "main.cf").write_text(postfix.ACCOUNTS + "smtp_dns_support_level = dnssec\n")
+    run = subprocess.run([*postfix.command("posttls-finger"),
+                          "-c", "-t", "20", "-l", "dane", "-L", "summary,certmatch,verbose",
                           f"{row.name}.example"], capture_output=True, text=True, check=False, timeout=60,
                          env={**os.environ, "MAIL_CONFIG": str(configuration)})
     return run.stdout + run.stderr

@@ -1,16 +1,13 @@
 """Postfix's smtp-source as the client: many messages over parallel connections, counted at the sink."""
 
-import shutil
-
+import postfix
 import tools
-from cases import CaseFailed, wait_until
+from cases import wait_until
 
 
 def many(node, sink, domain, sessions, messages, bytes_each, *more):
-    program = shutil.which("smtp-source", path="/usr/sbin:/usr/bin")
-    if program is None:
-        raise CaseFailed("smtp-source is not installed: run ops/dev setup test")
-    tools.run_client([program, "-s", str(sessions), "-m", str(messages), "-l", str(bytes_each), *more,
+    program = postfix.command("smtp-source")
+    tools.run_client([*program, "-s", str(sessions), "-m", str(messages), "-l", str(bytes_each), *more,
                       "-f", "sender@back.test", "-t", f"source@{domain}", f"127.0.0.1:{node.smtp_port}"])
 
     def count():

@@ -314,7 +314,12 @@ def prepare_machine() -> None:
         mount("--bind", "/dev/null", "/etc/crontab")
     if os.path.exists("/etc/mailname"):
         mount("--bind", "/dev/null", "/etc/mailname")
-    mount("--bind", harness.find_binary("ops/sendmail/sendmail"), "/usr/sbin/sendmail")
+    # The machine may have no sendmail to mount over, or links to another mail server.
+    for place, names in (("/usr/sbin", ["sendmail"]), ("/usr/bin", ["mailq", "newaliases"])):
+        os.makedirs(f"/run{place}")
+        for name in names:
+            shutil.copy(harness.find_binary("ops/sendmail/sendmail"), f"/run{place}/{name}")
+        mount("-t", "overlay", "overlay", "-o", f"lowerdir=/run{place}:{place}", place)
 
 
 @contextlib.contextmanager

@@ -181,7 +181,7 @@ def compare(world, hosts, case):
     with old.running_with(files_of(world, case)):
         if "alias_maps" in case.main:
             config = old.directory / "config"
-            tools.run_client(["/usr/sbin/postalias", "-c", str(config), f"hash:{config}/table0"])
+            tools.run_client([*postfix.command("postalias"), "-c", str(config), f"hash:{config}/table0"])
         before = results(case, hosts, postfix_is_settled, old.log_text)
         expect(case.shows in before, f"Postfix: {before}\n{old.log_text()}")
     with postfix_world.imported_node(world, "ops@corp.test") as (node, lost, files):

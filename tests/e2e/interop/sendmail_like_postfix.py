@@ -188,7 +188,7 @@ def main() -> int:
         node.start()
         ours = Mailer("Holdfast", [harness.find_binary("ops/sendmail/sendmail")], our_hop,
                       {"HOLDFAST_SENDMAIL_SOCKET": str(stack.enter_context(spooler(node)))})
-        mailers = [Mailer("Postfix", ["/usr/sbin/sendmail"], their_hop,
+        mailers = [Mailer("Postfix", postfix_module.command("sendmail"), their_hop,
                           {"MAIL_CONFIG": str(postfix.directory / "config")}), ours]
         for call in CALLS:
             counter.run(f"sendmail: {call.subject}", same_envelopes, call, mailers)

@@ -1,6 +1,6 @@
 """A private Exim: its own configuration, spool, logs and mailbox below a temporary directory, on a loopback port.
 
-Debian's package conflicts with Postfix, so `ops/dev setup` only unpacks it. Its program wants the user
+Debian's package would replace the mail server, so `ops/dev setup` only unpacks it. Its program wants the user
 Debian-exim at start; it gets one in a mount namespace of its own, where copies of /etc/passwd and /etc/group
 lie over the machine's, which stay as they are. That needs root.
 """

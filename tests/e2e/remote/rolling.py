@@ -17,6 +17,7 @@ import cases
 import certs
 import fleet as fleet_module
 import harness
+import postfix
 import released
 from cases import expect, expect_equal
 from fleet import Load, host, link_hosts, upgrade_command
@@ -36,7 +37,8 @@ def smtp_source(fleet):
     def send():
         while not stop.wait(0.1):
             accepted.append(any(subprocess.run(
-                ["smtp-source", "-M", "client.test", "-f", "a@b.test", "-t", f"source{len(accepted)}@two.test",
+                [*postfix.command("smtp-source"),
+                 "-M", "client.test", "-f", "a@b.test", "-t", f"source{len(accepted)}@two.test",
                  host(number)], capture_output=True, check=False).returncode == 0 for number in fleet.nodes))
     thread = threading.Thread(target=send, daemon=True)
     thread.start()
