@@ -61,7 +61,7 @@ struct NodeComponents {
   SecretKeys secret_keys;
   Logins logins;
   DkimKeys dkim_keys{state.records, secret_keys};
-  SessionLog session_log{state.metrics, state.registry, state.leaders, state.health, clock};
+  SessionLog session_log{state.metrics, state.registry, state.leaders, clock};
   LateSink sink;
   InboundChecks checks;
   DialogueWatches watches{clock};

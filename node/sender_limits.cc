@@ -22,6 +22,10 @@ void SenderLimits::Start(NodeComponents& node) {
   quota_gossip_ =
       std::make_unique<QuotaGossip>(QuotaGossip::Parts{env, *rates_, node.logins.guard()});
   env.duties.AddTicked("rate_limits", env.timers, *rates_);
+  env.duties.Add({.name = "senders_at_limit",
+                  .context = env.background,
+                  .interval = absl::Seconds(1),
+                  .pass = [this](const DutyPass&) { rates_->ReportSendersAtLimit(); }});
   env.duties.AddTicked("rate_limit_gossip", env.timers, *quota_gossip_);
   node.room.gate().Serve(peer_call::Request::kSendAsks,
                          [this](NodeId, const peer_call::Request& request, const auto& reply) {

@@ -81,9 +81,7 @@ absl::Status ReadOnlyUnit(const TablesReader& reader, const QueueId& id,
 
 std::string StatusText(const rows::RecipientRow& recipient) {
   if (recipient.code() == 0) return recipient.text();
-  return recipient.enhanced().empty() || BeginsWithStatus(recipient.text())
-             ? format("{} {}", recipient.code(), recipient.text())
-             : format("{} {} {}", recipient.code(), recipient.enhanced(), recipient.text());
+  return RecordedReplyText(recipient.code(), recipient.enhanced(), recipient.text());
 }
 
 MessageState StateOf(const MessageView& view, absl::Time now) {

@@ -65,6 +65,12 @@ MessageActions MatchingRules::ForMessage() const {
   return actions;
 }
 
+const MailRule* MatchingRules::FirstRestriction() const {
+  const auto found = std::ranges::find_if(
+      matching_, [](const MailRule* rule) { return rule->rejection || !rule->redirects.empty(); });
+  return found == matching_.end() ? nullptr : *found;
+}
+
 RecipientActions MatchingRules::ForRecipient(const smtp::Path& recipient) const {
   RecipientActions actions;
   std::vector<std::string> keys;

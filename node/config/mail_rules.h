@@ -76,6 +76,8 @@ class MatchingRules {
 
   bool empty() const { return matching_.empty(); }
   MessageActions ForMessage() const;
+  // The first one that rejects or redirects any recipients; null if none does.
+  const MailRule* FirstRestriction() const;
   RecipientActions ForRecipient(const smtp::Path& recipient) const;
 
  private:

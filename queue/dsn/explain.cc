@@ -155,11 +155,19 @@ bool BeginsWithStatus(std::string_view text) {
   return ParseStatus(text.substr(0, text.find(' '))).has_value();
 }
 
+std::string RecordedReplyText(uint32_t code, std::string_view enhanced, std::string_view text) {
+  std::string line = code == 0 ? "" : format("{} ", code);
+  const bool is_placeholder = code != 0 && enhanced.ends_with(".0.0");
+  if (!is_placeholder && !text.starts_with(enhanced) && !BeginsWithStatus(text))
+    line.append(enhanced).push_back(' ');
+  return line.append(text);
+}
+
 std::string ReplyAsReceived(std::string stored) {
   const size_t ours = stored.find(' ') + 1;
   const size_t theirs = stored.find(' ', ours) + 1;
   if (theirs > ours && BeginsWithStatus(stored.substr(ours)) &&
-      BeginsWithStatus(stored.substr(theirs))) {
+      (BeginsWithStatus(stored.substr(theirs)) || stored.substr(0, theirs).ends_with(".0.0 "))) {
     stored.erase(ours, theirs - ours);
   }
   return stored;

@@ -24,7 +24,10 @@ std::string CleanEnhanced(std::string_view enhanced, uint32_t code, bool failed)
 // A remote's words begin with its own enhanced code, which need not be the one that we keep beside
 // them: nobody wants to read both.
 bool BeginsWithStatus(std::string_view text);
-// Some rows store a reply as "554 4.7.1 5.7.1 ...", with our status before its own. Removes ours.
+// A recorded result in one line. A reply (`code` is not 0) that had no enhanced code is recorded
+// with the status X.0.0, which is left out.
+std::string RecordedReplyText(uint32_t code, std::string_view enhanced, std::string_view text);
+// Removes our status from a stored reply such as "554 4.7.1 5.7.1 ..." or "554 4.0.0 ...".
 std::string ReplyAsReceived(std::string stored);
 
 }  // namespace holdfast::queue

@@ -282,9 +282,7 @@ class Builder {
       return format("Cancelled by the postmaster: {}", recipient.text);
     }
     if (recipient.code == 0) return recipient.text;
-    const bool stands_in_text = recipient.enhanced.empty() || BeginsWithStatus(recipient.text);
-    return stands_in_text ? format("{} {}", recipient.code, recipient.text)
-                          : format("{} {} {}", recipient.code, recipient.enhanced, recipient.text);
+    return RecordedReplyText(recipient.code, recipient.enhanced, recipient.text);
   }
 
   void StatusPart() {

@@ -78,7 +78,9 @@ rows::CopyRow ApplyStep::NewCopy(const QueueId& id, MessageRow& message,
   copy.set_content_bytes(envelope.content_bytes());
   copy.set_keep_seconds(ended.keep_seconds);
   copy.set_failed(ended.row.end() != rows::RecipientRow::DELIVERED);
-  copy.set_orcpt(envelope.recipients(static_cast<int>(ended.row.recipient())).orcpt());
+  const auto& recipient = envelope.recipients(static_cast<int>(ended.row.recipient()));
+  copy.set_orcpt(recipient.orcpt());
+  *copy.mutable_providers() = recipient.providers();
   copy.set_job(envelope.redelivery().job());
   return copy;
 }

@@ -39,6 +39,8 @@ namespace holdfast::queue {
 
 // Part of the replicated state machine: changing one of these is a new state version.
 inline constexpr uint32_t kDeadLetterStateVersion = 4;
+// Holds mail whose route does not lead to its provider. That is no quarantine, and never expires.
+inline constexpr std::string_view kProviderHoldActor = "provider fields";
 inline constexpr size_t kLetterReasonBytesMax = 300;
 // A dead letter that expires sooner may be gone before the next daily digest.
 inline constexpr absl::Duration kDigestReach = absl::Hours(25);

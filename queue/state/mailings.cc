@@ -232,11 +232,15 @@ command::Enqueue ExpandedMessage(const command::Mailing& mailing, int position) 
   if (recipient.has_rules()) {
     envelope.mutable_rules()->MergeFrom(recipient.rules());
     *envelope.mutable_recipients() = recipient.delivered_to();
+    for (command::Recipient& one : *envelope.mutable_recipients()) {
+      if (!one.is_copy()) *one.mutable_providers() = recipient.providers();
+    }
     return enqueue;
   }
   command::Recipient& only = *envelope.add_recipients();
   only.set_address(recipient.address());
   only.set_destination(recipient.destination());
+  *only.mutable_providers() = recipient.providers();
   return enqueue;
 }
 

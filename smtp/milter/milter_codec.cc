@@ -117,7 +117,8 @@ absl::StatusOr<Reply> ParseMilterReply(std::string_view text) {
       continue;
     }
     if (!enhanced || enhanced->class_digit != *code / 100) enhanced = {*code / 100, 7, 1};
-    reply = Reply(*code, *enhanced, line);
+    reply = Reply(*code, *enhanced,
+                  *code < 500 ? RefusalReason::kFilterDeferred : RefusalReason::kNotAllowed, line);
   } while (!rest.empty() && reply->lines().size() < kMilterReplyLinesMax);
   return *std::move(reply);
 }

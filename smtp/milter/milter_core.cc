@@ -247,13 +247,16 @@ absl::Status MilterCore::OnVerdict(const MilterPacket& packet) {
       if (stage_ == MilterStage::kBody) verdict_.kind = Kind::kSkip;
       break;
     case 'r':
-      verdict_ = {Kind::kRefuse, Reply(550, {5, 7, 1}, "Rejected by a mail filter")};
+      verdict_ = {Kind::kRefuse,
+                  Reply(550, {5, 7, 1}, RefusalReason::kNotAllowed, "Rejected by a mail filter")};
       break;
     case 't':
-      verdict_ = {Kind::kRefuse, Reply(451, {4, 7, 1}, "Deferred by a mail filter; try later")};
+      verdict_ = {Kind::kRefuse, Reply(451, {4, 7, 1}, RefusalReason::kFilterDeferred,
+                                       "Deferred by a mail filter; try later")};
       break;
     case '4':
-      verdict_ = {Kind::kRefuse, Reply(421, {4, 7, 0}, "A mail filter closed the connection")};
+      verdict_ = {Kind::kRefuse, Reply(421, {4, 7, 0}, RefusalReason::kFilterDeferred,
+                                       "A mail filter closed the connection")};
       break;
     default:
       break;

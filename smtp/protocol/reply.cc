@@ -1,5 +1,6 @@
 #include "smtp/protocol/reply.h"
 
+#include <absl/strings/cord.h>
 #include <fmt/compile.h>
 
 #include <algorithm>
@@ -15,6 +16,7 @@ namespace {
 
 // RFC 5321 4.5.3.1.5: 512 octets with code and CRLF.
 constexpr size_t kReplyLineBytesMax = 512;
+constexpr char kRetryAfterPayload[] = "holdfast/retry_after";
 
 // One to `digits_max` digits at `position`; -1 if there are none or more.
 int ReadNumber(std::string_view text, size_t& position, size_t digits_max) {
@@ -75,6 +77,21 @@ Reply::Reply(int code, EnhancedCode enhanced, std::string_view text)
       << "reply " << code << " can't carry " << enhanced.ToString();
 }
 
+Reply::Reply(int code, EnhancedCode enhanced, RefusalReason reason, std::string_view text)
+    : Reply(code, enhanced, text) {
+  reason_ = reason;
+}
+
+Reply& Reply::SetReason(RefusalReason reason) {
+  reason_ = reason;
+  return *this;
+}
+
+Reply& Reply::SetRetryAfter(absl::Duration wait) {
+  retry_after_ = wait;
+  return *this;
+}
+
 Reply Reply::Plain(int code, std::string_view text) {
   Reply reply;
   reply.code_ = code;
@@ -117,23 +134,39 @@ std::string Reply::ToString() const {
   return out;
 }
 
+absl::Status WithRetryAfter(absl::Status error, absl::Duration wait) {
+  error.SetPayload(kRetryAfterPayload, absl::Cord(absl::FormatDuration(wait)));
+  return error;
+}
+
+absl::Duration RetryAfter(const absl::Status& error) {
+  const auto payload = error.GetPayload(kRetryAfterPayload);
+  absl::Duration wait;
+  return payload && absl::ParseDuration(std::string(*payload), &wait) ? wait : absl::ZeroDuration();
+}
+
 Reply ReplyForSubmission(const absl::Status& status, std::string_view queue_id) {
   switch (status.code()) {
     case absl::StatusCode::kOk:
     case absl::StatusCode::kAlreadyExists:
       return Reply(250, {2, 0, 0}, fmt::format(FMT_COMPILE("Ok: queued as {}"), queue_id));
     case absl::StatusCode::kUnavailable:
-      return Reply(451, {4, 3, 2}, "Service unavailable, message not queued; try again later");
+      return Reply(451, {4, 3, 2}, RefusalReason::kNotReady,
+                   "Service unavailable, message not queued; try again later");
     case absl::StatusCode::kResourceExhausted:
-      return Reply(452, {4, 3, 1}, "Insufficient system storage; try again later");
+      return Reply(452, {4, 3, 1}, RefusalReason::kNoRoom,
+                   "Insufficient system storage; try again later");
     case absl::StatusCode::kOutOfRange:
-      return Reply(450, {4, 7, 1}, Message(status));
+      return Reply(450, {4, 7, 1}, RefusalReason::kLimits, Message(status))
+          .SetRetryAfter(RetryAfter(status));
     case absl::StatusCode::kInvalidArgument:
-      return Reply(554, {5, 6, 0}, "Message refused");
+      return Reply(554, {5, 6, 0}, RefusalReason::kContent, "Message refused");
     case absl::StatusCode::kDeadlineExceeded:
-      return Reply(451, {4, 3, 0}, "Timed out while queueing the message; try again later");
+      return Reply(451, {4, 3, 0}, RefusalReason::kFailed,
+                   "Timed out while queueing the message; try again later");
     default:
-      return Reply(451, {4, 3, 0}, "Local error, message not queued; try again later");
+      return Reply(451, {4, 3, 0}, RefusalReason::kFailed,
+                   "Local error, message not queued; try again later");
   }
 }
 

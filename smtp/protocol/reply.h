@@ -6,6 +6,7 @@
 #pragma once
 
 #include <absl/status/status.h>
+#include <absl/time/time.h>
 
 #include <cstddef>
 #include <cstdint>
@@ -14,6 +15,8 @@
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "smtp/protocol/refusal_reason.h"
 
 namespace holdfast::smtp {
 
@@ -46,10 +49,17 @@ class Reply {
   Reply() = default;
   // CHECK: the class of `enhanced` is the first digit of `code`.
   Reply(int code, EnhancedCode enhanced, std::string_view text);
+  Reply(int code, EnhancedCode enhanced, RefusalReason reason, std::string_view text);
   static Reply Plain(int code, std::string_view text);
 
   // Appends a line; all lines have the same codes.
   Reply& AddLine(std::string_view text);
+
+  // These two values are neither sent nor compared. A wait of zero is unknown.
+  Reply& SetReason(RefusalReason reason);
+  Reply& SetRetryAfter(absl::Duration wait);
+  RefusalReason reason() const { return reason_; }
+  absl::Duration retry_after() const { return retry_after_; }
 
   int code() const { return code_; }
   const std::optional<EnhancedCode>& enhanced() const { return enhanced_; }
@@ -65,13 +75,21 @@ class Reply {
   // All in one line without CRLF, for logs: "550 5.1.1 No such user here".
   std::string ToString() const;
 
-  bool operator==(const Reply&) const = default;
+  bool operator==(const Reply& other) const {
+    return code_ == other.code_ && enhanced_ == other.enhanced_ && lines_ == other.lines_;
+  }
 
  private:
   int code_ = 0;
   std::optional<EnhancedCode> enhanced_;
   std::vector<std::string> lines_;
+  RefusalReason reason_ = RefusalReason::kOther;
+  absl::Duration retry_after_;
 };
+
+// An error can say when a retry may succeed. Zero: it does not.
+absl::Status WithRetryAfter(absl::Status error, absl::Duration wait);
+absl::Duration RetryAfter(const absl::Status& error);
 
 // The one table from what became of a submission to what the client hears.
 //   OK                 250 2.0.0 Ok: queued as ID      kAlreadyExists     the same: it is queued

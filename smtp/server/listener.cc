@@ -263,7 +263,8 @@ void Listener::Impl::OnProxied(tcp::socket socket, const ClientFacts& proxy, siz
   const auto contains = [&](const IpNetwork& network) { return network.Contains(proxy.address); };
   if (std::none_of(allowed.begin(), allowed.end(), contains)) {
     return Refuse(std::move(socket), proxy,
-                  Reply(554, {5, 7, 1}, "This port accepts connections from load balancers only"));
+                  Reply(554, {5, 7, 1}, RefusalReason::kNotAllowed,
+                        "This port accepts connections from load balancers only"));
   }
   {
     MutexLock lock(mutex_);
@@ -326,7 +327,7 @@ void Listener::Impl::Welcome(tcp::socket socket, ClientFacts client, size_t port
   if (tls != nullptr && listen.allows_legacy_tls) tls = TlsContext::AllowingLegacy(*tls);
   if (listen.tls == ListenTls::kImplicit && tls == nullptr) {
     return Refuse(std::move(socket), client,
-                  Reply(421, {4, 7, 0},
+                  Reply(421, {4, 7, 0}, RefusalReason::kLimits,
                         format("{} No TLS certificate yet; try again later", options_.hostname)));
   }
   if (const std::optional<Reply> refusal = Admit(key)) {
@@ -362,11 +363,11 @@ void Listener::Impl::Welcome(tcp::socket socket, ClientFacts client, size_t port
 
 std::optional<Reply> Listener::Impl::Admit(const std::string& key) {
   MutexLock lock(mutex_);
-  const auto refuse = [&](std::string_view why) {
-    return Reply(421, {4, 3, 2}, format("{} {}; try again later", options_.hostname, why));
+  const auto refuse = [&](std::string_view why, RefusalReason reason = RefusalReason::kLimits) {
+    return Reply(421, {4, 3, 2}, reason, format("{} {}; try again later", options_.hostname, why));
   };
-  if (stopping_ || paused_) return refuse("Service is shutting down");
-  if (!turned_away_why_.empty()) return refuse(turned_away_why_);
+  if (stopping_ || paused_) return refuse("Service is shutting down", RefusalReason::kNotReady);
+  if (!turned_away_why_.empty()) return refuse(turned_away_why_, RefusalReason::kNotReady);
   if (admitted_ >= options_.sessions_max) return refuse("Too many connections");
   const auto found = by_client_.find(key);
   if (found != by_client_.end() && found->second >= options_.sessions_per_client_max) {

@@ -22,8 +22,10 @@ bool IsMailerDaemon(std::string_view local_part) {  // Notices come from there (
   return EqualsIgnoreCase(UnquoteLocalPart(local_part), "MAILER-DAEMON");
 }
 
-Reply NoRelay() { return Reply(550, {5, 7, 1}, "Relaying denied"); }
-Reply NoSuchUser() { return Reply(550, {5, 1, 1}, "No such user here"); }
+Reply NoRelay() { return Reply(550, {5, 7, 1}, RefusalReason::kNotAllowed, "Relaying denied"); }
+Reply NoSuchUser() {
+  return Reply(550, {5, 1, 1}, RefusalReason::kUnknownRecipient, "No such user here");
+}
 
 }  // namespace
 
@@ -127,7 +129,7 @@ MailDecision RelayRules::OnMail(const ClientFacts& client, const MailCommand& co
   decision.trusted = IsTrusted(client);
   decision.add_missing_fields = decision.trusted;
   if (!decision.trusted && !client.roles.mx) {
-    decision.refusal = Reply(530, {5, 7, 0}, "Authentication required");
+    decision.refusal = Reply(530, {5, 7, 0}, RefusalReason::kNotAllowed, "Authentication required");
   }
   return decision;
 }

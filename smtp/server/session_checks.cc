@@ -10,7 +10,7 @@ namespace {
 Reply AsGreeting(const Reply& refusal) {
   const int code = refusal.temporary() ? kServiceClosing : 554;
   const EnhancedCode enhanced = refusal.enhanced().value_or(EnhancedCode{code / 100, 7, 1});
-  Reply reply(code, enhanced, refusal.lines().front());
+  Reply reply(code, enhanced, refusal.reason(), refusal.lines().front());
   for (size_t i = 1; i < refusal.lines().size(); ++i) reply.AddLine(refusal.lines()[i]);
   return reply;
 }
@@ -63,14 +63,16 @@ void SessionCore::OnChecked() {
       phase_ = Phase::kBeginning;
       return;
     case CheckStage::kEtrn:
-      if (!question.reply) return Refuse(Reply(458, {4, 3, 0}, "Unable to queue messages now"));
+      if (!question.reply)
+        return Refuse(
+            Reply(458, {4, 3, 0}, RefusalReason::kFailed, "Unable to queue messages now"));
       return question.reply->positive() ? Say(*question.reply) : RefuseByCheck(*question.reply);
   }
 }
 
 void SessionCore::OnCheckTimeout() {
   checks_ = nullptr;
-  CloseWith421({4, 3, 0}, "A local check did not finish in time");
+  CloseWith421({4, 3, 0}, RefusalReason::kFailed, "A local check did not finish in time");
 }
 
 void SessionCore::OnConnectChecked(const CheckQuestion& question) {
@@ -103,7 +105,8 @@ void SessionCore::OnEtrn(std::string_view arguments) {
   if (client_.ehlo_name.empty()) return Fail(Reply(503, {5, 5, 1}, "Send EHLO or HELO first"));
   if (transaction_) return Fail(Reply(503, {5, 5, 1}, "MAIL transaction in progress"));
   if (arguments.starts_with('@') || arguments.starts_with('#')) {
-    return Refuse(Reply(459, {4, 7, 1}, "ETRN is allowed only for a single domain"));
+    return Refuse(
+        Reply(459, {4, 7, 1}, RefusalReason::kLimits, "ETRN is allowed only for a single domain"));
   }
   std::optional<std::string> domain = DomainKey(arguments);
   if (!domain || domain->starts_with('[')) {

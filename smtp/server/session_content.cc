@@ -35,7 +35,7 @@ void SessionCore::OnBdat(std::string_view arguments) {
     case BdatArgument::Kind::kNoSize:
       return Fail(Reply(501, {5, 5, 4}, "Syntax: BDAT size [LAST]"));
     case BdatArgument::Kind::kBrokenSize:
-      Refuse(Reply(501, {5, 5, 4}, "Bad chunk size; closing connection"));
+      Refuse(Reply(501, {5, 5, 4}, RefusalReason::kSyntax, "Bad chunk size; closing connection"));
       Forget();
       phase_ = Phase::kClosed;
       return;
@@ -50,10 +50,12 @@ void SessionCore::OnBdat(std::string_view arguments) {
 
 std::optional<Reply> SessionCore::BdatRefusal() const {
   if (bdat_.kind == BdatArgument::Kind::kSizeKnown) {
-    return Reply(501, {5, 5, 4}, "Syntax: BDAT size [LAST]");
+    return Reply(501, {5, 5, 4}, RefusalReason::kSyntax, "Syntax: BDAT size [LAST]");
   }
-  if (!transaction_) return Reply(503, {5, 5, 1}, "Send MAIL and RCPT first");
-  if (transaction_->recipients.empty()) return Reply(503, {5, 5, 1}, "No valid recipients");
+  if (!transaction_)
+    return Reply(503, {5, 5, 1}, RefusalReason::kSyntax, "Send MAIL and RCPT first");
+  if (transaction_->recipients.empty())
+    return Reply(503, {5, 5, 1}, RefusalReason::kSyntax, "No valid recipients");
   return std::nullopt;
 }
 
@@ -192,8 +194,8 @@ bool SessionCore::InspectHeader(size_t bytes) {
   constexpr int kDirectPassesMax = 3;
   if (headers_.received_fields() >= kDirectPassesMax &&
       DirectPassesThrough(options_.hostname, fields) >= kDirectPassesMax) {
-    sink_refusal_ =
-        Reply(451, {4, 4, 6}, format("Mail loop: the route leads back to {}", options_.hostname));
+    sink_refusal_ = Reply(451, {4, 4, 6}, RefusalReason::kLoop,
+                          format("Mail loop: the route leads back to {}", options_.hostname));
     return true;
   }
   if (!transaction_->decision.inspect_header) return false;
@@ -220,20 +222,25 @@ std::optional<Reply> SessionCore::ContentRefusal() const {
   const uint64_t bytes_max =
       of_sender == 0 ? limits.message_bytes_max : std::min(of_sender, limits.message_bytes_max);
   if (content.bytes > bytes_max) {
-    return Reply(552, {5, 3, 4}, format("Message size exceeds the limit of {}", bytes_max));
+    return Reply(552, {5, 3, 4}, RefusalReason::kTooLarge,
+                 format("Message size exceeds the limit of {}", bytes_max));
   }
-  if (content.nul) return Reply(550, {5, 6, 0}, "Message contains NUL characters");
+  if (content.nul)
+    return Reply(550, {5, 6, 0}, RefusalReason::kContent, "Message contains NUL characters");
   if ((content.bare_cr || content.bare_lf) && transaction_->decision.refuse_bare_newlines) {
-    return Reply(550, {5, 6, 0}, "Message contains bare CR or LF; lines must end in CRLF");
+    return Reply(550, {5, 6, 0}, RefusalReason::kContent,
+                 "Message contains bare CR or LF; lines must end in CRLF");
   }
   if (content.longest_line_bytes > limits.text_line_bytes_max) {
-    return Reply(550, {5, 6, 0}, "Message contains a line that is too long");
+    return Reply(550, {5, 6, 0}, RefusalReason::kContent,
+                 "Message contains a line that is too long");
   }
   if (headers_.received_fields() > limits.received_fields_max) {
-    return Reply(554, {5, 4, 6}, "Too many Received fields; this message is in a loop");
+    return Reply(554, {5, 4, 6}, RefusalReason::kLoop,
+                 "Too many Received fields; this message is in a loop");
   }
   if (headers_.bytes() > limits.header_bytes_max) {
-    return Reply(552, {5, 3, 4}, "Message header section is too large");
+    return Reply(552, {5, 3, 4}, RefusalReason::kTooLarge, "Message header section is too large");
   }
   return std::nullopt;
 }

@@ -60,7 +60,7 @@ SessionCore::Wants SessionCore::Advance(std::string_view bytes, size_t* used) {
     switch (phase_) {
       case Phase::kCommand:
         if (stopping_ && !transaction_) {
-          CloseWith421({4, 3, 2}, "Service is shutting down");
+          CloseWith421({4, 3, 2}, RefusalReason::kNotReady, "Service is shutting down");
           break;
         }
         if (lines_.state() != LineAssembler::State::kMore) lines_.Next();
@@ -124,7 +124,8 @@ void SessionCore::OnLine() {
   verb_ = "";
   if (transcript_ != nullptr) TranscribeLine();
   if (lines_.bare_lf() && !policy_.StandingOf(client_).trusted) {
-    Refuse(Reply(500, {5, 5, 2}, "Lines must end in CRLF; closing connection"));
+    Refuse(Reply(500, {5, 5, 2}, RefusalReason::kSyntax,
+                 "Lines must end in CRLF; closing connection"));
     phase_ = Phase::kClosed;
     return;
   }
@@ -150,7 +151,8 @@ void SessionCore::Dispatch(const CommandLine& command) {
   const bool sends =
       command.verb == Verb::kMail || command.verb == Verb::kData || command.verb == Verb::kBdat;
   if (sends && login_is_valid_ && !login_is_valid_()) {
-    return CloseWith421({4, 7, 0}, "Your credentials have changed; authenticate again");
+    return CloseWith421({4, 7, 0}, RefusalReason::kLimits,
+                        "Your credentials have changed; authenticate again");
   }
   switch (command.verb) {
     case Verb::kEhlo:
@@ -188,12 +190,13 @@ void SessionCore::Dispatch(const CommandLine& command) {
     case Verb::kTurn:
       return Fail(Reply(502, {5, 5, 1}, "Command not implemented"));
     case Verb::kProxy:  // To go on would be to take the client for the load balancer.
-      Refuse(Reply(554, {5, 7, 0},
+      Refuse(Reply(554, {5, 7, 0}, RefusalReason::kNotAllowed,
                    "PROXY is accepted only from addresses in proxy_from; closing connection"));
       phase_ = Phase::kClosed;
       return;
     case Verb::kForeign:
-      Refuse(Reply(500, {5, 5, 1}, "This is an SMTP server; closing connection"));
+      Refuse(Reply(500, {5, 5, 1}, RefusalReason::kSyntax,
+                   "This is an SMTP server; closing connection"));
       phase_ = Phase::kClosed;
       return;
     case Verb::kUnknown:
@@ -250,7 +253,8 @@ void SessionCore::OnStartTls(std::string_view arguments) {
   if (!options_.starttls_offered) return Fail(Reply(502, {5, 5, 1}, "Command not implemented"));
   // RFC 3207 section 4.
   if (!tls_available_)
-    return Fail(Reply(454, {4, 7, 0}, "No TLS certificate yet; try again later"));
+    return Fail(
+        Reply(454, {4, 7, 0}, RefusalReason::kBadLogin, "No TLS certificate yet; try again later"));
   if (!arguments.empty()) return Fail(Reply(501, {5, 5, 4}, "STARTTLS takes no argument"));
   Say(Reply(220, {2, 0, 0}, "Ready to start TLS"));
   phase_ = Phase::kHandshake;
@@ -278,9 +282,10 @@ void SessionCore::OnVrfy(std::string_view arguments) {
 
 void SessionCore::Fail(const Reply& reply) {
   if (++errors_ > options_.limits.errors_max) {
-    return CloseWith421({4, 7, 0}, "Too many errors");
+    return CloseWith421({4, 7, 0}, RefusalReason::kLimits, "Too many errors");
   }
-  Refuse(reply);
+  Refuse(reply.reason() == RefusalReason::kOther ? Reply(reply).SetReason(RefusalReason::kSyntax)
+                                                 : reply);
 }
 
 void SessionCore::Refuse(const Reply& reply, std::string to) {
@@ -327,8 +332,9 @@ void SessionCore::Close(const Reply& reply) {
   phase_ = Phase::kClosed;
 }
 
-void SessionCore::CloseWith421(EnhancedCode enhanced, std::string_view text) {
-  const Reply reply(421, enhanced, format("{} {}; closing connection", options_.hostname, text));
+void SessionCore::CloseWith421(EnhancedCode enhanced, RefusalReason reason, std::string_view text) {
+  const Reply reply(421, enhanced, reason,
+                    format("{} {}; closing connection", options_.hostname, text));
   Refuse(reply);
   Forget();
   phase_ = Phase::kClosed;
@@ -346,7 +352,7 @@ void SessionCore::Forget() {
 
 void SessionCore::OnTimeout() {
   verb_ = "";
-  CloseWith421({4, 4, 2}, "Timeout exceeded");
+  CloseWith421({4, 4, 2}, RefusalReason::kSilent, "Timeout exceeded");
 }
 
 std::string SessionCore::UnreportedFailure() const {

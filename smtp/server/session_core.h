@@ -156,6 +156,7 @@ class SessionCore {
   void Note(std::string_view note) const;
   void Say(const Reply& reply);
   // A refusal that counts towards errors_max.
+  // Its reason is kSyntax, unless the reply has one.
   void Fail(const Reply& reply);
   // A refusal that doesn't. `to` is the recipient, for RCPT.
   void Refuse(const Reply& reply, std::string to = {});
@@ -163,7 +164,7 @@ class SessionCore {
   void Report(const Reply& reply, std::string to);
   // The last reply.
   void Close(const Reply& reply);
-  void CloseWith421(EnhancedCode enhanced, std::string_view text);
+  void CloseWith421(EnhancedCode enhanced, RefusalReason reason, std::string_view text);
   // Ends the transaction, and with it the submission of an unfinished one.
   void Forget();
 

@@ -34,8 +34,9 @@ std::vector<std::string> SessionCore::Mechanisms() const {
 std::optional<Reply> SessionCore::AuthRefusal() const {
   if (Mechanisms().empty()) return Reply(502, {5, 5, 1}, "Command not implemented");
   if (!MayAuthenticate()) {
-    return tls_available_ ? Reply(538, {5, 7, 11}, "Encryption required: send STARTTLS first")
-                          : Reply(454, {4, 7, 0},
+    return tls_available_ ? Reply(538, {5, 7, 11}, RefusalReason::kNotAllowed,
+                                  "Encryption required: send STARTTLS first")
+                          : Reply(454, {4, 7, 0}, RefusalReason::kBadLogin,
                                   "Encryption required, but TLS is not available on this port");
   }
   if (!client_.esmtp) return Reply(503, {5, 5, 1}, "Send EHLO first");
@@ -111,7 +112,7 @@ Reply SessionCore::WithLoginAdvice(const Reply& refusal) const {
   if ((wants_login || no_relay) && login_failed_) {
     // Some relays continue without authentication if it fails (Exim's hosts_try_auth). After a 5xx
     // they would bounce all their mail until the password is corrected.
-    return Reply(450, {4, 7, 0},
+    return Reply(450, {4, 7, 0}, RefusalReason::kBadLogin,
                  "Authentication required, and the previous attempt failed; try again later");
   }
   if (MayAuthenticate() || logins_ == nullptr || (!wants_login && !no_relay)) return refusal;
@@ -120,10 +121,12 @@ Reply SessionCore::WithLoginAdvice(const Reply& refusal) const {
   // that is denied relaying may only have been unable to authenticate.
   if (!tls_available_ &&
       (options_.starttls_offered ? wants_login || has_auth : wants_login && has_auth)) {
-    return Reply(454, {4, 7, 0}, "Authentication required, but TLS is not available on this port");
+    return Reply(454, {4, 7, 0}, RefusalReason::kBadLogin,
+                 "Authentication required, but TLS is not available on this port");
   }
   if (wants_login && has_auth)
-    return Reply(530, {5, 7, 0}, "Authentication required; send STARTTLS first");
+    return Reply(530, {5, 7, 0}, RefusalReason::kNotAllowed,
+                 "Authentication required; send STARTTLS first");
   return refusal;
 }
 

@@ -12,9 +12,9 @@ Reply PathReply(PathError error, bool recipient) {
   const int detail = recipient ? 3 : 7;  // RFC 3463 3.2: bad destination, bad sender's syntax.
   switch (error) {
     case PathError::kNeedsSmtpUtf8:
-      return Reply(553, {5, 6, 7}, "This address needs SMTPUTF8");
+      return Reply(553, {5, 6, 7}, RefusalReason::kSyntax, "This address needs SMTPUTF8");
     case PathError::kInvalidUtf8:
-      return Reply(553, {5, 6, 7}, "This address is not valid UTF-8");
+      return Reply(553, {5, 6, 7}, RefusalReason::kSyntax, "This address is not valid UTF-8");
     case PathError::kTooLong:
       return Reply(501, {5, 1, detail}, "Address too long");
     case PathError::kDomainSyntax:
@@ -67,7 +67,8 @@ void SessionCore::OnMail(std::string_view arguments) {
   if (mail.parameters.size_bytes.value_or(0) > bytes_max) {
     transaction_ = Transaction();  // Only for the observer.
     transaction_->mail = std::move(mail);
-    Refuse(Reply(552, {5, 3, 4}, format("Message size exceeds the limit of {}", bytes_max)));
+    Refuse(Reply(552, {5, 3, 4}, RefusalReason::kTooLarge,
+                 format("Message size exceeds the limit of {}", bytes_max)));
     return transaction_.reset();
   }
   if (const auto refusal = ReadFutureRelease(policy_, client_, mail)) return Fail(*refusal);
@@ -160,7 +161,8 @@ void SessionCore::OnRcpt(std::string_view arguments) {
 }
 
 void SessionCore::RefuseTooMany(const Path& recipient) {
-  Refuse(Reply(452, {4, 5, 3}, "Too many recipients; send the rest in another transaction"),
+  Refuse(Reply(452, {4, 5, 3}, RefusalReason::kLimits,
+               "Too many recipients; send the rest in another transaction"),
          Printable(recipient.mailbox(), 1024));
 }
 
@@ -210,7 +212,7 @@ void SessionCore::RefuseRecipient(const Reply& reply, const Path& recipient) {
     return Refuse(reply, std::move(to));
   }
   Report(reply, std::move(to));  // One reply to one command.
-  CloseWith421({4, 7, 0}, "Too many refused recipients");
+  CloseWith421({4, 7, 0}, RefusalReason::kLimits, "Too many refused recipients");
 }
 
 void SessionCore::NoteRules(const Path& recipient) {

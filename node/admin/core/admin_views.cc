@@ -28,13 +28,7 @@ admin::MessageState AdminStateOf(queue::MessageState state) {
 }
 
 std::string StatusText(const queue::rows::RecipientRow& recipient) {
-  std::string text;
-  if (recipient.code() != 0) text = format("{} ", recipient.code());
-  // A remote's words begin with its enhanced code already.
-  if (!recipient.enhanced().empty() && !queue::BeginsWithStatus(recipient.text())) {
-    text += recipient.enhanced() + " ";
-  }
-  return text + recipient.text();
+  return queue::RecordedReplyText(recipient.code(), recipient.enhanced(), recipient.text());
 }
 
 std::string StateReason(const queue::MessageView& view, GroupId group,

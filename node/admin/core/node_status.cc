@@ -64,6 +64,7 @@ std::vector<Problem> NodeStatus::SharedProblems() const {
         parts_.certificates.ClusterProblems(), parts_.more_problems()}) {
     all.insert(all.end(), some.begin(), some.end());
   }
+  for (SenderAtLimit& one : parts_.health.senders_at_limit()) all.push_back(std::move(one.problem));
   return all;
 }
 
@@ -175,8 +176,9 @@ void NodeStatus::AddGauges(MetricRegistry& registry) const {
   registry.AddGaugeFunction(
       "holdfast_pauses", "Pauses in effect in the whole cluster. Take the maximum over the nodes.",
       [this] {
-        return static_cast<double>(
-            PauseProblems(*parts_.policy.Current(), parts_.clock.Now()).size());
+        const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();
+        const auto holds = [now = parts_.clock.Now()](const Pause& one) { return one.Holds(now); };
+        return pauses ? static_cast<double>(std::ranges::count_if(pauses->records(), holds)) : 0.0;
       });
   registry.AddSeriesFunction("holdfast_node_problems",
                              "Problems that this node has found in itself, by kind.",

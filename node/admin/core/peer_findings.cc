@@ -25,6 +25,17 @@ std::string FindingText(std::string text) {
   return text;
 }
 
+void AddAddressProblems(const RefusedLoginMap& logins, const RouteSettings& route,
+                        std::vector<Problem>* problems) {
+  const std::string prefix = FindingText(LoginNameFrom(route, ""));
+  for (const auto& [login, why] : logins) {
+    if (!login.starts_with(prefix) || std::ranges::count(*problems, why, &Problem::text) > 0)
+      continue;
+    problems->push_back(
+        {Problem::kAddressLoginRefused, HostPortName(route.host, route.port), why, {"pool list"}});
+  }
+}
+
 }  // namespace
 
 std::vector<Problem> LocalProblems(const LocalSources& sources) {
@@ -84,8 +95,13 @@ std::vector<Problem> LoginProblems(const RefusedLoginMap& logins, const PolicySn
   std::vector<Problem> problems;
   if (logins.empty()) return problems;
   for (const auto& [key, route] : policy.settings().routes) {
-    const auto found = route.login ? logins.find(FindingText(LoginName(route))) : logins.end();
-    if (found == logins.end()) continue;
+    // The problem of a fallback in use names its cause.
+    if (!route.login || policy.FallbackRecord(route, "") != nullptr) continue;
+    const auto found = logins.find(FindingText(LoginName(route)));
+    if (found == logins.end()) {
+      AddAddressProblems(logins, route, &problems);
+      continue;
+    }
     const std::string text = format("mail is deferred: {}", found->second);
     if (std::ranges::count(problems, text, &Problem::text) > 0) continue;
     // An OAuth login has several secrets, and the text says which one is at fault.

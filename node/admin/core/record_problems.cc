@@ -79,11 +79,32 @@ Problem ProblemOfPause(const Pause& pause) {
       mail.Resume(), ""};
 }
 
+bool IsCoveredByFallback(const Pause& pause, const PolicySnapshot& policy) {
+  const PausedMail& mail = pause.mail;
+  if (policy.fallbacks_in_use() == 0 || pause.actor != kPausedByNode || !mail.is_everybodys() ||
+      pause.diverts())
+    return false;
+  bool is_configured = false;
+  for (const auto& [key, route] : policy.settings().routes) {
+    if (route.kind == NextHopKind::kMx || mail.kind != PausedKind::kNextHop ||
+        FallbackScope(route, "").place != mail.place)
+      continue;
+    if (policy.FallbackRecord(route, "") == nullptr) return false;
+    is_configured = true;
+  }
+  if (is_configured || !pause.test) return is_configured;
+  const std::string& destination =
+      mail.kind == PausedKind::kDestination ? mail.place : pause.test->destination;
+  const RouteSettings& first = policy.FirstRouteFor(destination, pause.test->sender);
+  return first.kind == NextHopKind::kMx && policy.FallbackRecord(first, destination) != nullptr;
+}
+
 std::vector<Problem> PauseProblems(const PolicySnapshot& policy, absl::Time now) {
   std::vector<Problem> problems;
   if (policy.pauses() == nullptr) return problems;
   for (const Pause& pause : policy.pauses()->records()) {
-    if (pause.Holds(now)) problems.push_back(ProblemOfPause(pause));
+    if (pause.Holds(now) && !IsCoveredByFallback(pause, policy))
+      problems.push_back(ProblemOfPause(pause));
   }
   if (PauseStore::IsFull(policy.pauses().get(), now)) {
     problems.insert(problems.begin(),

@@ -28,7 +28,10 @@ std::vector<Problem> SecretProblems(const RecordSnapshot& records, absl::Time no
 // Users that a node has suspended automatically.
 std::vector<Problem> UserProblems(const RecordSnapshot& records);
 Problem ProblemOfPause(const Pause& pause);
-// Pauses that are in effect at `now`.
+// Whether this is an automatic pause or a fault of a first hop whose mail takes a fallback. The
+// fallback's problem names the cause, so the pause is no problem of its own.
+bool IsCoveredByFallback(const Pause& pause, const PolicySnapshot& policy);
+// The other pauses that are in effect at `now`.
 std::vector<Problem> PauseProblems(const PolicySnapshot& policy, absl::Time now);
 // A lost quorum, and members that send no status heartbeat, are stalled, or have another history.
 std::vector<Problem> MemberProblems(const admin::ClusterStatusResponse& cluster);

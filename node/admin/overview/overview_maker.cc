@@ -13,6 +13,7 @@
 #include "node/admin/core/next_hop_names.h"
 #include "node/admin/core/peer_findings.h"
 #include "node/admin/core/problem_kinds.h"
+#include "node/admin/core/record_problems.h"
 #include "node/admin/core/utf8_sanitizer.h"
 #include "node/admin/explain/delay_reasons.h"
 #include "node/admin/overview/cluster_summary.h"
@@ -183,7 +184,7 @@ void OverviewMaker::SummarizePauses(absl::Time now, std::vector<DestinationFacts
   std::map<std::string_view, DestinationFacts*> by_name;
   for (DestinationFacts& one : *destinations) by_name.emplace(one.name, &one);
   for (const Pause& pause : policy->pauses()->all()) {
-    if (!pause.Holds(now)) continue;
+    if (!pause.Holds(now) || IsCoveredByFallback(pause, *policy)) continue;
     uint64_t waiting = 0;
     const auto hold = [&](DestinationFacts* one) {
       waiting += one->waiting;

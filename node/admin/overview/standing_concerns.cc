@@ -70,6 +70,9 @@ void RankConcerns(admin::OverviewResponse* response) {
   if (concerns.empty() || concerns[0].mood() <= response->mood()) return;
   response->set_mood(concerns[0].mood());
   std::string subject = concerns[0].subject();
+  const admin::ConcernTarget& target = concerns[0].target();
+  if (target.kind() == admin::ConcernTarget::SECRET && !target.name().empty())
+    subject.insert(0, "the secret ");
   for (const admin::PrimarySummary& one : response->hosted().primaries()) {
     if (one.primary() == subject && !one.first_domain().empty()) {
       subject = "the primary of " + one.first_domain();

@@ -327,6 +327,9 @@ absl::StatusOr<std::string> MailImport::Enqueue(const salvage::Mail& mail,
     envelope.clear_is_report();
     for (command::Recipient& one : *envelope.mutable_recipients()) one.clear_is_copy();
   }
+  if (!parts_.level.Has(Feature::kProviderBinding)) {
+    for (auto& one : *enqueue.mutable_envelope()->mutable_recipients()) one.clear_providers();
+  }
   enqueue.set_queue_id(id);
   enqueue.set_body_count(1);
   AttachIdempotencyKey(claim, id, now, &command);

@@ -104,7 +104,8 @@ class HostedRecipientCheck final : public smtp::SessionCheck {
 // The client learns no details: they may name other addresses.
 RecipientDecision DeferredDecision(const absl::Status& why, std::string decided_by) {
   RecipientDecision decision;
-  decision.refusal = smtp::Reply(451, {4, 3, 0}, "Recipient lookup failed; try again later");
+  decision.refusal = smtp::Reply(451, {4, 3, 0}, smtp::RefusalReason::kFailed,
+                                 "Recipient lookup failed; try again later");
   decision.decided_by = std::move(decided_by);
   decision.steps.push_back(format("The lookup failed: {}.", Message(why)));
   return decision;
@@ -223,7 +224,8 @@ void HostedRecipients::Judge(RecipientQuery query, Done done, bool current) {
           "refused.");
   }
   const bool unlisted = unknown && !asks && found->has_list;
-  decision.refusal = unlisted ? smtp::Reply(550, {5, 1, 1}, "No such user here")
+  decision.refusal = unlisted ? smtp::Reply(550, {5, 1, 1}, smtp::RefusalReason::kUnknownRecipient,
+                                            "No such user here")
                               : LimitRefusal(parts_.hooks, *policy, query, found->targets);
   if (decision.refusal) {
     if (!current) return Read(std::move(query), std::move(done), /*current=*/true);

@@ -8,11 +8,12 @@ namespace holdfast::node {
 std::optional<smtp::Reply> PrimaryLimits::Refusal(uint64_t bytes, bool utf8_address) const {
   if (message_bytes_max != 0 && bytes > message_bytes_max) {
     return smtp::Reply(
-        552, {5, 3, 4},
+        552, {5, 3, 4}, smtp::RefusalReason::kTooLarge,
         format("Message size exceeds the recipient's limit of {}", message_bytes_max));
   }
   if (smtputf8 || !utf8_address) return std::nullopt;
-  return smtp::Reply(553, {5, 6, 7}, "The recipient's mail server accepts only ASCII addresses");
+  return smtp::Reply(553, {5, 6, 7}, smtp::RefusalReason::kNotAllowed,
+                     "The recipient's mail server accepts only ASCII addresses");
 }
 
 std::string PrimaryLimits::Text() const {

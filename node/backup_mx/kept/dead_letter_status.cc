@@ -113,6 +113,11 @@ std::vector<Problem> DeadLetterStatus::Problems(absl::Time now) const {
            {{"unreported"}, {"cause", "unknown_recipient"}}));
   add(totals.quarantined,
       {Problem::kQuarantine, "", "is quarantined", {"queue list", {}, {{"state", "held"}}}});
+  add(totals.without_provider,
+      {Problem::kProviderMailHeld,
+       "",
+       "is held: it has a provider's control fields, and its route does not lead to that provider",
+       {"queue list", {}, {{"state", "held"}}}});
   add(totals.quarantine_expired,
       kept("was not released before its quarantine expired", {{"quarantined", ""}}));
   add(totals.expiring, {Problem::kMailExpires,

@@ -38,6 +38,7 @@ struct UndeliveredCounts {
 
 struct UndeliveredTotals : UndeliveredCounts {
   uint64_t dead_letters = 0;
+  uint64_t without_provider = 0;  // Held by queue::kProviderHoldActor.
   // As in command::LossCounts.
   uint64_t evicted = 0;
   uint64_t unkept = 0;

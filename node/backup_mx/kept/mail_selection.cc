@@ -276,6 +276,7 @@ absl::StatusOr<MailPage> SelectCopies(const queue::TablesReader& rows,
     recipient.set_address(key.address);
     recipient.set_destination(key.destination);
     recipient.set_orcpt(copy.orcpt());
+    *recipient.mutable_providers() = copy.providers();
     page.mail.back().copies.push_back(copy);
     envelope_bytes += recipient.ByteSizeLong();
   }

@@ -112,6 +112,8 @@ bool MailSurvey::ScanUnits(const queue::TablesReader& rows, Scan& scan, Lapsed* 
       view.row = *std::move(message);
       return AddHosted({scan.group, key}, *unit, view);
     }
+    if (message->held_by() == queue::kProviderHoldActor)
+      totals_.without_provider += unit->recipients_open();
     if (!queue::IsQuarantined(*message) || message->envelope().is_digest()) return;
     AddQuarantined({scan.group, key}, *unit, message->held_us());
     const absl::Time since = std::max(raised, absl::FromUnixMicros(message->held_us()));

@@ -24,7 +24,10 @@ class EtrnCheck final : public smtp::SessionCheck {
     const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
     const HostedDomain* const domain = policy->Hosted(name);
     if (domain == nullptr) {
-      return {459, {4, 7, 1}, format("ETRN for {} is not allowed: not a hosted domain", name)};
+      return {459,
+              {4, 7, 1},
+              smtp::RefusalReason::kLimits,
+              format("ETRN for {} is not allowed: not a hosted domain", name)};
     }
     status_.RequestProbe(*domain);
     return {250, {2, 0, 0}, format("Queuing for {} started", name)};

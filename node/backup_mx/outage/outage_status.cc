@@ -242,7 +242,8 @@ bool OutageStatus::SuspectsNetwork() const {
 std::optional<smtp::Reply> OutageStatus::CheckQuota(const HostedDomain& domain) const {
   if (!IsOverQuota(domain, WaitingOf(domain.name))) return std::nullopt;
   quota_deferrals_.Increment();
-  return smtp::Reply(452, {4, 2, 2}, "Too much mail is queued for this domain; try again later");
+  return smtp::Reply(452, {4, 2, 2}, smtp::RefusalReason::kQuota,
+                     "Too much mail is queued for this domain; try again later");
 }
 
 void OutageStatus::Summarize(const HostedDomain& domain, admin::HostedDomainState* out) {

@@ -84,14 +84,16 @@ std::optional<smtp::Reply> RefusalFor(RcptBasis basis, const UnverifiedUse& unve
       return std::nullopt;
     case RcptBasis::kRefusedEarlier:
     case RcptBasis::kRefusedNow:
-      return smtp::Reply(550, {5, 1, 1}, "No such user here");
+      return smtp::Reply(550, {5, 1, 1}, smtp::RefusalReason::kUnknownRecipient,
+                         "No such user here");
     case RcptBasis::kPrimaryAway:
       if (unverified.result == UnverifiedUse::Result::kAllowed) return std::nullopt;
-      return smtp::Reply(451, {4, 4, 1},
+      return smtp::Reply(451, {4, 4, 1}, smtp::RefusalReason::kUnverified,
                          "The recipient cannot be verified while the domain's mail server is "
                          "unavailable; try again later");
     default:
-      return smtp::Reply(451, {4, 4, 3}, "The recipient cannot be verified now; try again later");
+      return smtp::Reply(451, {4, 4, 3}, smtp::RefusalReason::kUnverified,
+                         "The recipient cannot be verified now; try again later");
   }
 }
 

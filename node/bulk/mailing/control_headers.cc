@@ -13,12 +13,18 @@ namespace {
 
 // Reads and removes the control fields that are not meant for the route's next hop.
 absl::StatusOr<ProviderOptions> TakeControlHeaders(
-    const RouteSettings& route, bool allows_tags,
+    const MailingParts& parts, const std::string& from, bool allows_tags,
     google::protobuf::RepeatedPtrField<admin::MailingHeader>& headers) {
   ProviderOptions options;
+  const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
   for (auto header = headers.begin(); header != headers.end();) {
     const std::optional<MailProvider> provider = ProviderOfField(header->name());
-    if (!provider || LeadsToProvider(route, *provider)) {
+    if (!provider || LeadsToProvider(policy->FirstRouteFor("*", from), *provider)) {
+      if (provider && !parts.level.Has(Feature::kProviderBinding) &&
+          EffectOfField(header->name(), header->value()) != FieldEffect::kLabel) {
+        HOLDFAST_RETURN_IF_ERROR(
+            CheckUnboundRoute(policy->RouteFor("*", from), {ProviderName(*provider)}));
+      }
       ++header;
       continue;
     }
@@ -50,11 +56,10 @@ std::string WithControlValues(const std::string& metadata, const TextByName& val
 absl::Status TakeRecipientControls(const MailingParts& parts, const std::string& from,
                                    const std::string& metadata, RequestRecipients& recipients) {
   if (!parts.level.Has(Feature::kProviderFields)) return absl::OkStatus();
-  const RouteSettings route = parts.policy.Current()->RouteFor("*", from);
   for (admin::MailingRecipient& one : recipients) {
     HOLDFAST_ASSIGN_OR_RETURN(
         const ProviderOptions options,
-        TakeControlHeaders(route, /*allows_tags=*/false, *one.mutable_headers()));
+        TakeControlHeaders(parts, from, /*allows_tags=*/false, *one.mutable_headers()));
     if (options.metadata.empty()) continue;
     one.set_metadata(
         WithControlValues(one.metadata().empty() ? metadata : one.metadata(), options.metadata));
@@ -66,9 +71,8 @@ absl::StatusOr<admin::CreateMailingRequest> WithoutControlHeaders(
     const MailingParts& parts, admin::CreateMailingRequest request) {
   const absl::StatusOr<smtp::NamedAddress> from = smtp::ParseNamedAddress(request.content().from());
   if (!from.ok() || !parts.level.Has(Feature::kProviderFields)) return request;
-  const RouteSettings route = parts.policy.Current()->RouteFor("*", from->address);
   HOLDFAST_ASSIGN_OR_RETURN(const ProviderOptions options,
-                            TakeControlHeaders(route, /*allows_tags=*/true,
+                            TakeControlHeaders(parts, from->address, /*allows_tags=*/true,
                                                *request.mutable_content()->mutable_headers()));
   for (const std::string& tag : options.tags) {
     if (std::count(request.tags().begin(), request.tags().end(), tag) == 0) request.add_tags(tag);
@@ -77,6 +81,27 @@ absl::StatusOr<admin::CreateMailingRequest> WithoutControlHeaders(
   HOLDFAST_RETURN_IF_ERROR(TakeRecipientControls(parts, from->address, request.metadata(),
                                                  *request.mutable_recipients()));
   return request;
+}
+
+absl::Status BindToProviders(
+    const MailingParts& parts, const MailingRules& rules,
+    const google::protobuf::RepeatedPtrField<admin::MailingHeader>& headers,
+    google::protobuf::RepeatedPtrField<std::string>* providers) {
+  for (const admin::MailingHeader& header : headers) {
+    const std::optional<MailProvider> provider = ProviderOfField(header.name());
+    const auto removes = [&header](const std::string& pattern) {
+      return smtp::MatchesFieldName(pattern, header.name());
+    };
+    if (!provider || std::ranges::any_of(rules.header_edits().removed, removes)) continue;
+    const FieldEffect effect = EffectOfField(header.name(), header.value());
+    HOLDFAST_RETURN_IF_ERROR(
+        CheckFieldAgainstRules(format("headers/{}", header.name()), effect, rules.matching()));
+    if (effect == FieldEffect::kLabel || !parts.level.Has(Feature::kProviderBinding)) continue;
+    std::string name = ProviderName(*provider);
+    if (std::count(providers->begin(), providers->end(), name) == 0)
+      providers->Add(std::move(name));
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace holdfast::node

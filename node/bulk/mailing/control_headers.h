@@ -9,6 +9,7 @@
 #include "base/status.h"
 #include "node/bulk/mailing/mailing_input.h"
 #include "node/bulk/mailing/mailing_parts.h"
+#include "node/bulk/mailing/mailing_rules.h"
 
 namespace holdfast::node {
 
@@ -17,5 +18,12 @@ absl::StatusOr<admin::CreateMailingRequest> WithoutControlHeaders(
 // For a draft's batch. `from` and `metadata` are the mailing's.
 absl::Status TakeRecipientControls(const MailingParts& parts, const std::string& from,
                                    const std::string& metadata, RequestRecipients& recipients);
+
+// For the headers that those two have left. Adds the providers to which they bind a message, and
+// fails as CheckFieldAgainstRules() does (provider_fields.h).
+absl::Status BindToProviders(
+    const MailingParts& parts, const MailingRules& rules,
+    const google::protobuf::RepeatedPtrField<admin::MailingHeader>& headers,
+    google::protobuf::RepeatedPtrField<std::string>* providers);
 
 }  // namespace holdfast::node

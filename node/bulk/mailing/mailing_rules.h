@@ -27,6 +27,7 @@ class MailingRules {
   const smtp::Path& sender() const { return message_.sender ? *message_.sender : from_; }
   const smtp::Path& from() const { return message_.header.from.empty() ? from_ : sender(); }
   const smtp::HeaderEdits& header_edits() const { return message_.header; }
+  const MatchingRules& matching() const { return rules_; }
   void AddTo(command::Envelope* envelope) const;
   // kInvalidArgument: a rule rejects it.
   absl::Status ApplyTo(command::MailingRecipient* recipient) const;

@@ -48,7 +48,7 @@ void AddMailingReceivers(const queue::rows::MailingStatsRow& stats, admin::Maili
     one.set_failed(
         ShownCount(one.failed() + counts.accepted() - counts.waiting() - counts.delivered()));
     if (counts.waiting() > 0 && one.last_deferral().empty()) {
-      one.set_last_deferral(WithoutLoginUser(row.last_deferral()));
+      one.set_last_deferral(queue::ReplyAsReceived(WithoutLoginUser(row.last_deferral())));
     }
   }
   if (others.ByteSizeLong() > 0) *mailing->add_receivers() = others;
@@ -183,10 +183,8 @@ admin::MailingFailure MailingFailureOf(const queue::rows::FailureRow& row) {
   failure.set_address(row.address());
   failure.set_outcome(absl::AsciiStrToLower(queue::rows::RecipientRow::End_Name(row.end())));
   failure.set_reason(row.reason());
-  std::string reply = WithoutLoginUser(row.text());
-  if (!reply.starts_with(row.enhanced()) && !queue::BeginsWithStatus(reply))
-    reply = format("{} {}", row.enhanced(), reply);
-  if (row.code() != 0) reply = format("{} {}", row.code(), reply);
+  const std::string reply =
+      queue::RecordedReplyText(row.code(), row.enhanced(), WithoutLoginUser(row.text()));
   failure.set_reply(std::string(Trimmed(reply)));
   failure.set_queue_id(row.queue_id());
   SetMailingTime(row.ended_us(), failure.mutable_at());

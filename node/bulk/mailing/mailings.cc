@@ -108,7 +108,12 @@ class MailingWrite {
             keep_duplicates,
             owner_.message_bytes_max,
             [this] { return parts_.clock.Now() > caller_.deadline; },
-            [this](command::MailingRecipient* one) { return owner_.rules->ApplyTo(one); }};
+            [this](const admin::MailingRecipient& given, command::MailingRecipient* one) {
+              *one->mutable_providers() = definition_.providers();
+              HOLDFAST_RETURN_IF_ERROR(owner_.rules->ApplyTo(one));
+              return BindToProviders(parts_, *owner_.rules, given.headers(),
+                                     one->mutable_providers());
+            }};
   }
   // Adds the warnings, and for an operator the suppressions, to the response. Refuses a mailing
   // whose unsubscribe link cannot work.
@@ -404,6 +409,8 @@ absl::Status MailingWrite::Create(const admin::CreateMailingRequest& given,
                             CompileForCluster(request, parts_));
   HOLDFAST_RETURN_IF_ERROR(
       CheckOwner(user, request.stream(), compiled.from_address(), compiled.estimated_bytes()));
+  HOLDFAST_RETURN_IF_ERROR(BindToProviders(parts_, *owner_.rules, request.content().headers(),
+                                           definition_.mutable_providers()));
   StoredRecipients recipients;
   if (!request.draft()) {
     const RecipientRules rules = RulesFor(request.skip_invalid(), request.keep_duplicates());

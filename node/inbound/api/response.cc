@@ -1,35 +1,10 @@
 #include "node/inbound/api/response.h"
 
-#include <absl/strings/numbers.h>
-
 #include "base/status.h"
 #include "base/text.h"
 #include "node/inbound/api/json_writer.h"
 
 namespace holdfast::node {
-namespace {
-
-// Reads the end of a refusal by SenderRateLimiter: "try again in 3 minutes". Zero if it has none.
-absl::Duration WaitNamedIn(std::string_view text) {
-  constexpr std::string_view kPhrase = "try again in ";
-  const size_t at = text.rfind(kPhrase);
-  if (at == std::string_view::npos) return absl::ZeroDuration();
-  text.remove_prefix(at + kPhrase.size());
-  uint32_t count = 0;
-  if (!absl::SimpleAtoi(ToAbsl(text.substr(0, text.find(' '))), &count)) {
-    return absl::ZeroDuration();
-  }
-  if (text.find("hour") != std::string_view::npos) return absl::Hours(count);
-  if (text.find("minute") != std::string_view::npos) return absl::Minutes(count);
-  return absl::Seconds(count);
-}
-
-ApiProblem RateLimited(std::string detail) {
-  const absl::Duration wait = WaitNamedIn(detail);
-  return {429, "rate_limited", std::move(detail), {}, wait};
-}
-
-}  // namespace
 
 std::string_view HttpStatusText(int status) {
   static constexpr std::pair<int, std::string_view> kTexts[] = {
@@ -87,7 +62,7 @@ ApiProblem ProblemOf(const absl::Status& status) {
     case absl::StatusCode::kFailedPrecondition:
       return {409, "conflict", detail};
     case absl::StatusCode::kOutOfRange:
-      return RateLimited(detail);
+      return {429, "rate_limited", detail, {}, smtp::RetryAfter(status)};
     case absl::StatusCode::kUnimplemented:
       return {501, "not_implemented", detail};
     case absl::StatusCode::kDeadlineExceeded:
@@ -109,7 +84,8 @@ ApiProblem ProblemOf(const smtp::Reply& refusal) {
   if (code == smtp::EnhancedCode{4, 5, 3}) return {422, "too_many_recipients", detail};
   if (refusal.temporary()) {
     const bool is_limit = by_policy && (refusal.code() == 450 || refusal.code() == 421);
-    return is_limit ? RateLimited(detail) : ApiProblem{503, "unavailable", detail};
+    if (is_limit) return {429, "rate_limited", detail, {}, refusal.retry_after()};
+    return {503, "unavailable", detail};
   }
   if (code == smtp::EnhancedCode{5, 3, 4}) return {413, "too_large", detail};
   if (by_policy) return {403, "forbidden", detail};

@@ -51,7 +51,9 @@ class AccessChecks::Session final : public smtp::SessionCheck {
   bool Decide(smtp::CheckQuestion& question) {
     const std::shared_ptr<const PolicySnapshot> policy = checks_.policy_.Current();
     const PolicySettings& settings = policy->settings();
-    if (cancelled_) question.reply = smtp::Reply(421, {4, 3, 2}, "The session has ended");
+    if (cancelled_)
+      question.reply =
+          smtp::Reply(421, {4, 3, 2}, smtp::RefusalReason::kNotReady, "The session has ended");
     if (cancelled_ || settings.inbound_checks == nullptr) return true;
     const HostedDomain* const hosted = policy->Hosted(question.rcpt.recipient.domain_key);
     AccessFacts facts;

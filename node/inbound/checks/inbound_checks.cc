@@ -36,7 +36,9 @@ class CheckChain final : public smtp::SessionCheck {
         co_await name_->Wait();
         SetName(*name_->value(), question);
       }
-      if (cancelled_) question.reply = smtp::Reply(421, {4, 3, 2}, "The session has ended");
+      if (cancelled_)
+        question.reply =
+            smtp::Reply(421, {4, 3, 2}, smtp::RefusalReason::kNotReady, "The session has ended");
       if (!question.reply) co_await link.check->Check(question);
       if (question.reply) break;
     }
@@ -97,10 +99,11 @@ class EarlySessionCheck final : public smtp::SessionCheck {
 
   boost::asio::awaitable<void> Check(smtp::CheckQuestion& question) override {
     if (!checks_.ready()) {
-      question.reply = smtp::Reply(451, {4, 3, 2}, "Not ready yet: the policy is not known");
+      question.reply = smtp::Reply(451, {4, 3, 2}, smtp::RefusalReason::kNotReady,
+                                   "Not ready yet: the policy is not known");
     } else if (checks_.Open(question.client, question.trusted, executor_) != nullptr) {
-      question.reply =
-          smtp::Reply(421, {4, 3, 2}, "This connection was opened during startup; connect again");
+      question.reply = smtp::Reply(421, {4, 3, 2}, smtp::RefusalReason::kNotReady,
+                                   "This connection was opened during startup; connect again");
     }
     co_return;
   }

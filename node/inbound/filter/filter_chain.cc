@@ -32,7 +32,8 @@ FilterResult ResultOfRefusal(const smtp::Reply& reply) {
 }
 
 smtp::Reply FilterUnavailableReply() {
-  return smtp::Reply(451, {4, 7, 1}, "A mail filter is unavailable; try again later");
+  return smtp::Reply(451, {4, 7, 1}, smtp::RefusalReason::kFilterDeferred,
+                     "A mail filter is unavailable; try again later");
 }
 
 }  // namespace

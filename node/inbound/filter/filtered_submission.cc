@@ -34,7 +34,8 @@ boost::asio::awaitable<absl::Status> FilteredSubmission::Write(
     fingerprint_.Add(content.substr(own_field_.size()));
     std::optional<smtp::EditableHeader> header = smtp::EditableHeader::Take(content, own_bytes_);
     if (!header) {
-      refusal_ = smtp::Reply(552, {5, 3, 4}, "Message has too many header fields");
+      refusal_ = smtp::Reply(552, {5, 3, 4}, smtp::RefusalReason::kTooLarge,
+                             "Message has too many header fields");
       co_return absl::InvalidArgumentError("too many header fields");
     }
     message_.header = *std::move(header);

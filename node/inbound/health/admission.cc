@@ -50,15 +50,15 @@ smtp::RelayRulesOptions OptionsOf(const PolicySettings& settings, const std::str
 
 smtp::Reply RefusalOf(const absl::Status& status, const std::string& hostname) {
   if (status.code() == absl::StatusCode::kResourceExhausted) {
-    return smtp::Reply(452, {4, 3, 1}, Message(status));
+    return smtp::Reply(452, {4, 3, 1}, smtp::RefusalReason::kNoRoom, Message(status));
   }
   // The session ends with it (RFC 5321, 3.8): the client is better off with another host, and
   // should not try its next message here.
   if (absl::IsAborted(status)) {
-    return smtp::Reply(421, {4, 3, 2},
+    return smtp::Reply(421, {4, 3, 2}, smtp::RefusalReason::kNotReady,
                        format("{} {}; try another host", hostname, Message(status)));
   }
-  return smtp::Reply(451, {4, 3, 2}, Message(status));
+  return smtp::Reply(451, {4, 3, 2}, smtp::RefusalReason::kNotReady, Message(status));
 }
 
 void ApplyMessageRules(const PolicySettings& policy, const smtp::ClientFacts& client,
@@ -121,18 +121,20 @@ smtp::MailDecision Admission::OnMail(const smtp::ClientFacts& client,
   }
   const std::shared_ptr<const Rules> rules = Current();
   if (rules == nullptr) {
-    decision.refusal = smtp::Reply(451, {4, 3, 2}, "Not ready yet: the policy is not known");
+    decision.refusal = smtp::Reply(451, {4, 3, 2}, smtp::RefusalReason::kNotReady,
+                                   "Not ready yet: the policy is not known");
     return decision;
   }
   const uint64_t bytes_max = rules->policy->settings().limits.message_bytes_max;
   if (command.parameters.size_bytes.value_or(0) > bytes_max) {
-    decision.refusal = smtp::Reply(552, {5, 3, 4},
+    decision.refusal = smtp::Reply(552, {5, 3, 4}, smtp::RefusalReason::kTooLarge,
                                    format("Message size exceeds the limit of {} bytes", bytes_max));
     return decision;
   }
   decision = rules->relay.OnMail(client, command);
   if (command.release_at && !decision.trusted && !decision.refusal) {
-    decision.refusal = smtp::Reply(530, {5, 7, 0}, "Authentication is required for future release");
+    decision.refusal = smtp::Reply(530, {5, 7, 0}, smtp::RefusalReason::kNotAllowed,
+                                   "Authentication is required for future release");
   }
   decision.refuse_bare_newlines =
       !decision.trusted && rules->policy->settings().bare_newlines == BareNewlines::kRefuse;
@@ -154,8 +156,9 @@ void Admission::Judge(const SenderIdentity& sender, const smtp::ClientFacts& cli
   const uint64_t bytes_max = sender.limits.message_bytes_max;
   decision->message_bytes_max = bytes_max;
   if (bytes_max > 0 && command.parameters.size_bytes.value_or(0) > bytes_max) {
-    decision->refusal = smtp::Reply(
-        552, {5, 3, 4}, format("{} may send messages of at most {} bytes", sender.name, bytes_max));
+    decision->refusal =
+        smtp::Reply(552, {5, 3, 4}, smtp::RefusalReason::kTooLarge,
+                    format("{} may send messages of at most {} bytes", sender.name, bytes_max));
     return;
   }
   SenderRateLimiter* const rates = rates_.load(std::memory_order_acquire);
@@ -175,11 +178,13 @@ smtp::RcptDecision Admission::OnRcpt(const smtp::ClientFacts& client, const smtp
   smtp::RcptDecision decision;
   const std::shared_ptr<const Rules> rules = Current();
   if (rules == nullptr) {
-    decision.refusal = smtp::Reply(451, {4, 3, 2}, "Not ready yet: the policy is not known");
+    decision.refusal = smtp::Reply(451, {4, 3, 2}, smtp::RefusalReason::kNotReady,
+                                   "Not ready yet: the policy is not known");
     return decision;
   }
   if (command.accepted >= rules->policy->settings().limits.recipients_max) {
-    decision.refusal = smtp::Reply(452, {4, 5, 3}, "Too many recipients; send the rest again");
+    decision.refusal = smtp::Reply(452, {4, 5, 3}, smtp::RefusalReason::kLimits,
+                                   "Too many recipients; send the rest again");
     return decision;
   }
   SenderRateLimiter* const rates = rates_.load(std::memory_order_acquire);
@@ -188,7 +193,7 @@ smtp::RcptDecision Admission::OnRcpt(const smtp::ClientFacts& client, const smtp
   if (rates != nullptr && command.accepted > 0) limited = rates->LimitedSender(client);
   if (limited && command.accepted >= limited->limits.recipients->count) {
     decision.refusal =
-        smtp::Reply(452, {4, 5, 3},
+        smtp::Reply(452, {4, 5, 3}, smtp::RefusalReason::kLimits,
                     format("{} may send to {} recipients at once; send the rest later",
                            limited->name, command.accepted));
     return decision;
@@ -211,7 +216,9 @@ void Admission::Readdress(const Rules& rules, const smtp::ClientFacts& client,
       MatchingRules(policy.settings(), {client.address, client.auth_user}, sender)
           .ForRecipient(recipient);
   if (actions.rejection && decision->redirect) return;  // The postmaster: RFC 5321 4.5.1.
-  if (actions.rejection) decision->refusal = smtp::Reply(550, {5, 7, 1}, *actions.rejection);
+  if (actions.rejection)
+    decision->refusal =
+        smtp::Reply(550, {5, 7, 1}, smtp::RefusalReason::kNotAllowed, *actions.rejection);
   decision->rules = NamesOf(actions.rules);
   const auto resolve = [&](const smtp::Path& to) {
     return rules.relay.OnRcpt(client, {to, {}}).redirect.value_or(accounts.Resolve(policy, to));

@@ -66,6 +66,41 @@ peer_call::SentMail SendLedger::Count(const std::string& sender, const RateLimit
   return said;
 }
 
+void SendLedger::MergeEpisode(const std::string& sender, peer_call::LimitEpisode episode) {
+  if (!senders_.contains(sender) || episode.until_us() <= episodes_ended_us_) return;
+  peer_call::LimitEpisode& known = episodes_[sender];
+  if (known.limit() == episode.limit() && known.period_us() == episode.period_us() &&
+      episode.since_us() <= known.until_us() && known.since_us() <= episode.until_us()) {
+    if (known.since_us() <= episode.since_us() && known.until_us() >= episode.until_us()) return;
+    episode.set_since_us(std::min(known.since_us(), episode.since_us()));
+    episode.set_until_us(std::max(known.until_us(), episode.until_us()));
+  } else if (episode.since_us() <= known.since_us()) {
+    return;
+  }
+  known = std::move(episode);
+  changes_.Touch(sender);
+}
+
+void SendLedger::NoteRefusal(const std::string& sender, const RateLimit& limit, absl::Time retry,
+                             absl::Time now) {
+  // Rounded, so that a flood of refusals causes little gossip.
+  const absl::Duration until =
+      absl::Ceil(std::max(retry, now + kLimitEpisodeMin) - absl::UnixEpoch(), absl::Minutes(1));
+  peer_call::LimitEpisode episode;
+  episode.set_since_us(absl::ToUnixMicros(now));
+  episode.set_until_us(absl::ToInt64Microseconds(until));
+  episode.set_limit(limit.count);
+  episode.set_period_us(absl::ToInt64Microseconds(limit.per));
+  MergeEpisode(sender, std::move(episode));
+}
+
+std::map<std::string, peer_call::LimitEpisode> SendLedger::Episodes(absl::Time now) {
+  episodes_ended_us_ = absl::ToUnixMicros(now);
+  std::erase_if(episodes_,
+                [this](const auto& one) { return one.second.until_us() <= episodes_ended_us_; });
+  return episodes_;
+}
+
 void SendLedger::Learn(const peer_call::SentMail& told) {
   if (!senders_.contains(told.sender()) && senders_.size() >= kSendersKept) MakeRoom();
   Sent& sent = senders_[told.sender()];
@@ -78,6 +113,7 @@ void SendLedger::Learn(const peer_call::SentMail& told) {
   }
   // Forward the update: the counting node may fail before all others have it.
   if (has_changed) changes_.Touch(told.sender());
+  if (told.has_episode()) MergeEpisode(told.sender(), told.episode());
 }
 
 std::vector<peer_call::SentMail> SendLedger::Updates(uint64_t* seen, size_t max) const {
@@ -85,6 +121,7 @@ std::vector<peer_call::SentMail> SendLedger::Updates(uint64_t* seen, size_t max)
   for (const std::string& sender : changes_.After(seen, max)) {
     peer_call::SentMail& said = updates.emplace_back();
     said.set_sender(sender);
+    if (episodes_.contains(sender)) *said.mutable_episode() = episodes_.at(sender);
     for (const auto& [slot, recipients] : senders_.at(sender).slots) {
       peer_call::SentSlot& row = *said.add_slots();
       row.set_counter(slot.second);
@@ -101,6 +138,7 @@ void SendLedger::MakeRoom() {
   for (const std::string& sender : changes_.After(&first, kSendersKept / 10)) {
     changes_.Forget(sender);
     senders_.erase(sender);
+    episodes_.erase(sender);
   }
 }
 

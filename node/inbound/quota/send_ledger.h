@@ -28,6 +28,8 @@
 namespace holdfast::node {
 
 inline constexpr size_t kSendersKept = 50'000;
+// A sender that keeps reaching its limit has one episode, and is announced once.
+inline constexpr absl::Duration kLimitEpisodeMin = absl::Minutes(5);
 
 class SendLedger {
  public:
@@ -42,6 +44,12 @@ class SendLedger {
   // Counts the recipients, and returns the update for other nodes.
   peer_call::SentMail Count(const std::string& sender, const RateLimit& limit, uint32_t recipients,
                             absl::Time now);
+
+  // Begins or extends an episode: the limit has refused mail, which may be sent at `retry`.
+  void NoteRefusal(const std::string& sender, const RateLimit& limit, absl::Time retry,
+                   absl::Time now);
+  // By sender. Forgets those that have ended.
+  std::map<std::string, peer_call::LimitEpisode> Episodes(absl::Time now);
 
   // Merges an update from another node.
   void Learn(const peer_call::SentMail& told);
@@ -62,9 +70,12 @@ class SendLedger {
   void VisitSlots(std::string_view sender, const RateLimit& limit, absl::Time now,
                   Visit visit) const;
   void MakeRoom();
+  void MergeEpisode(const std::string& sender, peer_call::LimitEpisode episode);
 
   const uint64_t counter_;
   std::map<std::string, Sent, std::less<>> senders_;
+  std::map<std::string, peer_call::LimitEpisode> episodes_;
+  int64_t episodes_ended_us_ = 0;  // Those that end by then are ignored.
   ChangeLog changes_;
 };
 

@@ -6,6 +6,7 @@
 #include "base/crc32c.h"
 #include "base/text.h"
 #include "node/config/config_values.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/peers/peer_calls.h"
 
 namespace holdfast::node {
@@ -14,6 +15,8 @@ namespace {
 constexpr absl::Duration kCallTimeout = absl::Seconds(1);
 // After startup, a node waits this long for gossip before it starts counting.
 constexpr absl::Duration kLearnsFor = absl::Seconds(2);
+// By then the nodes agree on an episode's beginning, which identifies its announcement.
+constexpr absl::Duration kEpisodeSettlesIn = absl::Seconds(1);
 
 std::string Counted(uint64_t number, std::string_view noun) {
   return format("{} {}{}", number, noun, number == 1 ? "" : "s");
@@ -29,9 +32,29 @@ std::string WaitText(absl::Duration wait) {
 }
 
 absl::Status Refusal(std::string_view name, const RateLimit& limit, absl::Duration wait) {
-  return MakeStatus(absl::StatusCode::kOutOfRange,
-                    "rate limit exceeded: {} may send to {} in {}; try again in {}", name,
-                    Counted(limit.count, "recipient"), DurationText(limit.per), WaitText(wait));
+  const absl::Status refusal =
+      MakeStatus(absl::StatusCode::kOutOfRange,
+                 "rate limit exceeded: {} may send to {} in {}; try again in {}", name,
+                 Counted(limit.count, "recipient"), DurationText(limit.per), WaitText(wait));
+  return smtp::WithRetryAfter(refusal, wait);
+}
+
+// nullopt: the key is not that of a user or client, or its limit has changed since the episode.
+std::optional<Problem> LimitProblem(const std::string& key, const peer_call::LimitEpisode& episode,
+                                    const PolicySettings& policy, const RecordSnapshot& records) {
+  const std::string name = key.substr(key.find('/') + 1);
+  const RateLimit limit{episode.limit(), absl::Microseconds(episode.period_us())};
+  const auto is_limited = [&](const SenderIdentity& sender) {
+    return sender.key == key && sender.limits.recipients == limit && !sender.refusal;
+  };
+  const std::string text =
+      format("{} has reached its rate limit of {} in {}, and further mail was refused", name,
+             Counted(limit.count, "recipient"), DurationText(limit.per));
+  if (const auto user = FindUser(records, name); user && is_limited(IdentityOf(name, *user)))
+    return Problem{Problem::kUserAtLimit, name, "user " + text, {"user show", {name}}};
+  const auto client = std::ranges::find(policy.clients, name, &ClientSettings::name);
+  if (client == policy.clients.end() || !is_limited(IdentityOf(*client))) return std::nullopt;
+  return Problem{Problem::kClientAtLimit, name, "client " + text, {"policy show"}};
 }
 
 RateLimit LimitOf(const peer_call::SendAsk& ask) {
@@ -61,7 +84,7 @@ std::optional<smtp::Reply> SenderRateLimiter::OnMail(const SenderIdentity& sende
                                                      const smtp::ClientFacts& client,
                                                      std::string_view hostname) {
   const absl::Status may = Look(sender, 1);
-  if (!may.ok()) return smtp::Reply(450, {4, 7, 1}, Message(may));
+  if (!may.ok()) return smtp::ReplyForSubmission(may, "");
   const uint32_t max = sender.limits.connections_max;
   if (max == 0) return std::nullopt;
   MutexLock lock(mutex_);
@@ -69,7 +92,7 @@ std::optional<smtp::Reply> SenderRateLimiter::OnMail(const SenderIdentity& sende
                          parts_.clock.SinceBoot())) {
     return std::nullopt;
   }
-  return smtp::Reply(421, {4, 7, 0},
+  return smtp::Reply(421, {4, 7, 0}, smtp::RefusalReason::kLimits,
                      format("{} {} is limited to {}; try again when one has closed", hostname,
                             sender.name, Counted(max, "connection")));
 }
@@ -79,14 +102,16 @@ void SenderRateLimiter::OnDisconnect(const smtp::ClientFacts& client) {
   if (!connections_.empty()) connections_.Leave({client.address, client.port});
 }
 
-absl::Status SenderRateLimiter::Look(const SenderIdentity& sender, size_t recipients) const {
+absl::Status SenderRateLimiter::Look(const SenderIdentity& sender, size_t recipients) {
   if (!sender.limits.recipients) return absl::OkStatus();
   const RateLimit& limit = *sender.limits.recipients;
   const absl::Time now = parts_.clock.Now();
   MutexLock lock(mutex_);
   const std::optional<absl::Time> wait =
       ledger_.WaitOf(sender.key, limit, static_cast<uint32_t>(recipients), now);
-  return wait ? Refusal(sender.name, limit, *wait - now) : absl::OkStatus();
+  if (!wait) return absl::OkStatus();
+  ledger_.NoteRefusal(sender.key, limit, *wait, now);
+  return Refusal(sender.name, limit, *wait - now);
 }
 
 void SenderRateLimiter::Take(const SenderIdentity& sender, size_t recipients, absl::Duration until,
@@ -114,6 +139,7 @@ peer_call::SendGrant SenderRateLimiter::Decide(const peer_call::SendAsk& ask) {
   peer_call::SendGrant grant;
   const std::optional<absl::Time> wait = ledger_.WaitOf(ask.sender(), limit, ask.recipients(), now);
   if (wait) {
+    ledger_.NoteRefusal(ask.sender(), limit, *wait, now);
     grant.set_wait_until_us(std::max<int64_t>(absl::ToUnixMicros(*wait), 1));
   } else {
     *grant.mutable_sent() = ledger_.Count(ask.sender(), limit, ask.recipients(), now);
@@ -211,6 +237,25 @@ void SenderRateLimiter::Tick() {
     }
   }
   for (const GroupId group : groups) Pump(group);
+}
+
+void SenderRateLimiter::ReportSendersAtLimit() {
+  const absl::Time now = parts_.clock.Now();
+  std::map<std::string, peer_call::LimitEpisode> episodes;
+  {
+    MutexLock lock(mutex_);
+    episodes = ledger_.Episodes(now);
+  }
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+  std::vector<SenderAtLimit> senders;
+  for (const auto& [key, episode] : episodes) {
+    const absl::Time since = absl::FromUnixMicros(episode.since_us());
+    if (now - since < kEpisodeSettlesIn) continue;
+    if (std::optional<Problem> problem = LimitProblem(key, episode, policy->settings(), *records))
+      senders.push_back({*std::move(problem), since});
+  }
+  parts_.health.SetSendersAtLimit(std::move(senders));
 }
 
 void SenderRateLimiter::Stop() {

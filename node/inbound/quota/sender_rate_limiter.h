@@ -12,7 +12,7 @@
 // Threads:  thread-safe. Each callback runs once, on any thread, possibly inside the call.
 // Lifetime: everything in Parts outlives it. After Stop(), all callbacks have run and no further
 //           requests are sent.
-// Errors:   kOutOfRange: over the limit; the message is for the client and says when to retry.
+// Errors:   kOutOfRange: over the limit; the message is for the client; see smtp::RetryAfter().
 //           kUnavailable: the counting node did not answer before the deadline.
 // Limits:   as SendLedger and SenderConnections; kAsksPerCallMax requests per call.
 #pragma once
@@ -64,7 +64,7 @@ class SenderRateLimiter {
   void OnDisconnect(const smtp::ClientFacts& client);
 
   // Checks the limit against this node's possibly stale counts. Counts nothing.
-  absl::Status Look(const SenderIdentity& sender, size_t recipients) const;
+  absl::Status Look(const SenderIdentity& sender, size_t recipients);
   // Checks the limit at the counting node, and counts the recipients. `until`: Clock::SinceBoot().
   void Take(const SenderIdentity& sender, size_t recipients, absl::Duration until, Done done);
 
@@ -77,6 +77,8 @@ class SenderRateLimiter {
   // Call often. Retries unanswered requests.
   void Tick();
   void Stop();
+  // Call once a second. Tells NodeHealth whose mail a limit refuses, at any node.
+  void ReportSendersAtLimit();
 
   // Serves another node's request. kUnavailable if this node is not the counting node, or not
   // ready.

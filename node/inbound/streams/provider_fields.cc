@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/ascii.h"
+#include "node/config/mail_rules.h"
 #include "node/inbound/api/message_submitter.h"
 #include "node/inbound/streams/stream_fields.h"
 #include "smtp/mime/header_fields.h"
@@ -26,19 +27,20 @@ constexpr size_t kFieldMetadataBytesMax = 8 << 10;
 
 struct ProviderTraits {
   MailProvider provider;
+  std::string_view name;
   std::string_view hosts;  // The end of its SMTP servers' names.
   std::string_view mark;   // A field that it adds to the mail that it sends.
 };
 
 constexpr ProviderTraits kProviderTraits[] = {
-    {MailProvider::kMailgun, ".mailgun.org", "X-Mailgun-Sid"},
-    {MailProvider::kSendGrid, ".sendgrid.net", "X-SG-EID"},
-    {MailProvider::kPostmark, ".postmarkapp.com", "X-PM-Message-Id"},
-    {MailProvider::kMandrill, ".mandrillapp.com", "X-Mandrill-User"},
-    {MailProvider::kSes, ".amazonaws.com", "X-SES-Outgoing"},
-    {MailProvider::kSes, ".api.aws", "X-SES-Outgoing"},
-    {MailProvider::kSparkPost, ".sparkpostmail.com", "X-MSFBL"},
-    {MailProvider::kMailjet, ".mailjet.com", "X-MJ-Mid"},
+    {MailProvider::kMailgun, "Mailgun", ".mailgun.org", "X-Mailgun-Sid"},
+    {MailProvider::kSendGrid, "SendGrid", ".sendgrid.net", "X-SG-EID"},
+    {MailProvider::kPostmark, "Postmark", ".postmarkapp.com", "X-PM-Message-Id"},
+    {MailProvider::kMandrill, "Mandrill", ".mandrillapp.com", "X-Mandrill-User"},
+    {MailProvider::kSes, "SES", ".amazonaws.com", "X-SES-Outgoing"},
+    {MailProvider::kSes, "SES", ".api.aws", "X-SES-Outgoing"},
+    {MailProvider::kSparkPost, "SparkPost", ".sparkpostmail.com", "X-MSFBL"},
+    {MailProvider::kMailjet, "Mailjet", ".mailjet.com", "X-MJ-Mid"},
 };
 
 struct ScannedHeader {
@@ -86,11 +88,39 @@ std::set<std::string> WordsOfSignatures(const std::vector<std::string_view>& sig
   return words;
 }
 
+std::string RoutedAs(const smtp::EnvelopeRecipient& one, const PolicySnapshot& policy) {
+  return policy.DestinationOf(format("{}@{}", one.local_part, one.domain), one.destination);
+}
+
 size_t RecipientsRoutedTo(MailProvider provider, const smtp::Envelope& envelope,
                           const PolicySnapshot& policy) {
   return static_cast<size_t>(std::ranges::count_if(envelope.recipients, [&](const auto& one) {
-    return LeadsToProvider(policy.RouteFor(one.destination, envelope.reverse_path), provider);
+    return LeadsToProvider(policy.FirstRouteFor(RoutedAs(one, policy), envelope.reverse_path),
+                           provider);
   }));
+}
+
+// Also for forwarded mail, because any client can add a provider's mark.
+absl::Status CheckRecipientFields(const ScannedHeader& header, const smtp::Envelope& envelope,
+                                  const PolicySnapshot& policy) {
+  const std::string& original = envelope.rules.original_sender;
+  const MatchingRules rules(policy.settings(), {envelope.client.address, envelope.client.auth_user},
+                            MailboxPath(original.empty() ? envelope.reverse_path : original));
+  if (rules.FirstRestriction() == nullptr) return absl::OkStatus();
+  std::set<const RouteSettings*> routes;
+  for (const smtp::EnvelopeRecipient& one : envelope.recipients) {
+    const RouteSettings& first = policy.FirstRouteFor(RoutedAs(one, policy), envelope.reverse_path);
+    routes.insert({&first, first.fallback ? first.fallback.get() : &first});
+  }
+  for (const ScannedHeader::Control& one : header.controls) {
+    const auto reads_it = [&one](const RouteSettings* route) {
+      return LeadsToProvider(*route, one.provider);
+    };
+    if (std::ranges::none_of(routes, reads_it)) continue;
+    HOLDFAST_RETURN_IF_ERROR(CheckFieldAgainstRules(
+        one.field.name, EffectOfField(one.field.name, one.field.text), rules));
+  }
+  return absl::OkStatus();
 }
 
 absl::Status CheckFieldOptions(std::string_view name, const ProviderOptions& options,
@@ -128,8 +158,10 @@ void ReplaceDateField(absl::Time date, std::string& content) {
 
 absl::StatusOr<ProviderFields> TakeProviderFields(std::string_view content,
                                                   const smtp::Envelope& envelope,
-                                                  const PolicySnapshot& policy) {
+                                                  const PolicySnapshot& policy, bool may_bind) {
   const ScannedHeader header = ScanForControls(content);
+  if (!header.controls.empty())
+    HOLDFAST_RETURN_IF_ERROR(CheckRecipientFields(header, envelope, policy));
   ProviderFields fields;
   if (header.is_forwarded) return fields;
   fields.listmonk_campaign = smtp::Printable(header.listmonk_campaign, kCampaignBytesMax);
@@ -141,7 +173,11 @@ absl::StatusOr<ProviderFields> TakeProviderFields(std::string_view content,
   for (const auto& [provider, field, begin, end] : header.controls) {
     if (!routed.contains(provider))
       routed[provider] = RecipientsRoutedTo(provider, envelope, policy);
-    if (routed[provider] == envelope.recipients.size()) continue;
+    if (routed[provider] == envelope.recipients.size()) {
+      if (EffectOfField(field.name, field.text) != FieldEffect::kLabel)
+        fields.providers.insert(ProviderName(provider));
+      continue;
+    }
     if (++read > kControlFieldsMax) {
       return BadParameter(field.name, format("there are over {} such fields", kControlFieldsMax));
     }
@@ -151,6 +187,13 @@ absl::StatusOr<ProviderFields> TakeProviderFields(std::string_view content,
     if (!fields.content) fields.content.emplace().reserve(content.size());
     fields.content->append(content.substr(copied, begin - copied));
     copied = end;
+  }
+  if (!may_bind) {
+    for (const smtp::EnvelopeRecipient& one : envelope.recipients) {
+      HOLDFAST_RETURN_IF_ERROR(CheckUnboundRoute(
+          policy.RouteFor(RoutedAs(one, policy), envelope.reverse_path), fields.providers));
+    }
+    fields.providers.clear();
   }
   if (fields.content) fields.content->append(content.substr(copied));
   const absl::Time send_at = fields.options.send_at.value_or(envelope.received);
@@ -170,6 +213,38 @@ bool LeadsToProvider(const RouteSettings& route, MailProvider provider) {
   return std::ranges::any_of(kProviderTraits, [&](const ProviderTraits& traits) {
     return traits.provider == provider && host.ends_with(traits.hosts);
   });
+}
+
+std::string ProviderName(MailProvider provider) {
+  return std::string(std::ranges::find(kProviderTraits, provider, &ProviderTraits::provider)->name);
+}
+
+std::string MissedProvider(const RouteSettings& route, const std::set<std::string>& providers) {
+  for (const std::string& name : providers) {
+    const auto* const traits = std::ranges::find(kProviderTraits, name, &ProviderTraits::name);
+    if (traits == std::end(kProviderTraits) || !LeadsToProvider(route, traits->provider))
+      return name;
+  }
+  return "";
+}
+
+absl::Status CheckFieldAgainstRules(std::string_view name, FieldEffect effect,
+                                    const MatchingRules& rules) {
+  const MailRule* const rule = rules.FirstRestriction();
+  if (effect != FieldEffect::kRecipients || rule == nullptr) return absl::OkStatus();
+  return BadParameter(name, format("it may name recipients, which the rule {} restricts; send one "
+                                   "message for each recipient",
+                                   rule->name));
+}
+
+absl::Status CheckUnboundRoute(const RouteSettings& in_use,
+                               const std::set<std::string>& providers) {
+  const std::string missed = MissedProvider(in_use, providers);
+  if (missed.empty()) return absl::OkStatus();
+  return MakeStatus(
+      absl::StatusCode::kUnavailable,
+      "only {} can carry out this message's control fields, and it is unavailable; try again later",
+      missed);
 }
 
 }  // namespace holdfast::node

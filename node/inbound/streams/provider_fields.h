@@ -6,11 +6,15 @@
 //   all recipients are routed to the provider                    not read, kept
 //   some are, or a DKIM signature covers the field               read, kept
 //
+// The route's first next hop decides, even while its fallback is in use. If a field that is left to
+// the provider is more than a label, the message is bound: it goes to that provider alone.
+//
 // Threads: pure functions.
 #pragma once
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -21,19 +25,35 @@
 
 namespace holdfast::node {
 
+class MatchingRules;
+
 struct ProviderFields {
   ProviderOptions options;
   std::string listmonk_campaign;       // X-Listmonk-Campaign, which is kept; may be empty.
   std::optional<std::string> content;  // nullopt: no field was removed.
+  std::set<std::string> providers;     // Those to which the message is bound, by ProviderName().
 };
 
 // `content` begins with the whole header section.
 // Errors: kInvalidArgument, with a message for the sender that names the field.
+//         kUnavailable: as CheckUnboundRoute(), unless the feature level `may_bind`.
 absl::StatusOr<ProviderFields> TakeProviderFields(std::string_view content,
                                                   const smtp::Envelope& envelope,
-                                                  const PolicySnapshot& policy);
+                                                  const PolicySnapshot& policy,
+                                                  bool may_bind = true);
 
 // Whether the route's next hop reads the provider's control fields.
 bool LeadsToProvider(const RouteSettings& route, MailProvider provider);
+
+// Stored in envelopes, so never renamed.
+std::string ProviderName(MailProvider provider);
+// One of these providers to which the route does not lead; empty if there is none.
+std::string MissedProvider(const RouteSettings& route, const std::set<std::string>& providers);
+
+// For a field that reaches its provider. kInvalidArgument: it could evade a rule on recipients.
+absl::Status CheckFieldAgainstRules(std::string_view name, FieldEffect effect,
+                                    const MatchingRules& rules);
+// For mail that the feature level cannot bind. kUnavailable: it would now take another route.
+absl::Status CheckUnboundRoute(const RouteSettings& in_use, const std::set<std::string>& providers);
 
 }  // namespace holdfast::node

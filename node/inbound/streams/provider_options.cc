@@ -185,6 +185,25 @@ absl::Status ReadMailgunSetting(std::string_view name, std::string_view option,
   return absl::OkStatus();
 }
 
+std::string ControlValue(std::string_view text) {
+  return smtp::PlainText(MendUtf8(smtp::UnfoldedValue(Trimmed(text))));
+}
+
+bool HasOnlyLabels(const ProviderOptions& options) {
+  return !options.send_at && !options.test_mode && !options.ignores_opt_outs;
+}
+
+FieldEffect EffectOfJsonOption(const JsonValue& option) {
+  ProviderOptions options;
+  const std::string name = smtp::ToLowerAscii(option.name);
+  if (name == "ip_pool" || (ReadJsonOption(option, &options).ok() && HasOnlyLabels(options)))
+    return FieldEffect::kLabel;
+  const JsonValue* const copy = name == "filters" ? option.Find("bcc") : nullptr;
+  const bool has_copy = copy != nullptr && !ReadProviderSetting(*copy, &options).ok();
+  return has_copy || IsOptionAmong(name, {"to", "cc", "bcc", "archive"}) ? FieldEffect::kRecipients
+                                                                         : FieldEffect::kDelivery;
+}
+
 }  // namespace
 
 std::optional<MailProvider> ProviderOfField(std::string_view name) {
@@ -196,7 +215,7 @@ std::optional<MailProvider> ProviderOfField(std::string_view name) {
 absl::Status ReadProviderField(std::string_view name, std::string_view text,
                                ProviderOptions* options) {
   const ControlField* const field = FindControlField(name);
-  const std::string value = smtp::PlainText(MendUtf8(smtp::UnfoldedValue(Trimmed(text))));
+  const std::string value = ControlValue(text);
   if (field == nullptr || value.empty()) return absl::OkStatus();
   const std::string_view rest =
       name.substr(field->name.ends_with('*') ? field->name.size() - 1 : 0);
@@ -235,6 +254,25 @@ absl::Status ReadProviderField(std::string_view name, std::string_view text,
     }
   }
   return absl::OkStatus();
+}
+
+FieldEffect EffectOfField(std::string_view name, std::string_view text) {
+  const ControlField* const field = FindControlField(name);
+  ProviderOptions options;
+  if (field == nullptr || field->meaning == ControlField::kValueObject ||
+      smtp::ToLowerAscii(name).starts_with("x-mailgun-sending-ip") ||
+      (ReadProviderField(name, text, &options).ok() && HasOnlyLabels(options)))
+    return FieldEffect::kLabel;
+  if (IsOptionAmong(field->name, {"X-Mailgun-Recipient-Variables", "X-MC-BccAddress"}))
+    return FieldEffect::kRecipients;
+  if (field->meaning != ControlField::kJsonOptions) return FieldEffect::kDelivery;
+  const absl::StatusOr<JsonValue> object = ReadObjectField(name, ControlValue(text));
+  // The provider's parser may accept more than ours.
+  if (!object.ok()) return FieldEffect::kRecipients;
+  FieldEffect effect = FieldEffect::kLabel;
+  for (const JsonValue& member : object->items)
+    effect = std::max(effect, EffectOfJsonOption(member));
+  return effect;
 }
 
 absl::Status ReadMailgunOption(std::string_view name, std::string_view value,

@@ -40,6 +40,15 @@ std::optional<MailProvider> ProviderOfField(std::string_view name);
 // `text` may be folded and have encoded words. Other fields than control fields change nothing.
 absl::Status ReadProviderField(std::string_view name, std::string_view text,
                                ProviderOptions* options);
+
+// What a provider does with a control field. An option that is not known counts as kDelivery.
+enum class FieldEffect {
+  kLabel,       // Labels, tracking, or the choice of an account.
+  kDelivery,    // It changes the content or the time, or whether the message is sent.
+  kRecipients,  // It may also name recipients.
+};
+FieldEffect EffectOfField(std::string_view name, std::string_view text);
+
 // `name`: "o:tag".
 absl::Status ReadMailgunOption(std::string_view name, std::string_view value,
                                ProviderOptions* options);

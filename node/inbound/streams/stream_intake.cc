@@ -21,11 +21,13 @@ std::optional<smtp::Reply> StreamRefusalOf(const absl::Status& status) {
   switch (status.code()) {
     case absl::StatusCode::kInvalidArgument:
     case absl::StatusCode::kNotFound:
-      return smtp::Reply(550, {5, 6, 0}, text);
+      return smtp::Reply(550, {5, 6, 0}, smtp::RefusalReason::kContent, text);
     case absl::StatusCode::kPermissionDenied:
-      return smtp::Reply(550, {5, 7, 1}, text);
+      return smtp::Reply(550, {5, 7, 1}, smtp::RefusalReason::kNotAllowed, text);
     case absl::StatusCode::kResourceExhausted:
-      return smtp::Reply(452, {4, 3, 1}, text);
+      return smtp::Reply(452, {4, 3, 1}, smtp::RefusalReason::kNoRoom, text);
+    case absl::StatusCode::kUnavailable:
+      return smtp::Reply(451, {4, 4, 1}, smtp::RefusalReason::kOther, text);
     default:
       return std::nullopt;
   }
@@ -70,10 +72,17 @@ absl::Status StreamIntake::Choose(const smtp::Envelope& envelope, const Parts& p
   Replace(std::move(fields.content), piece);
   ProviderFields foreign;
   if (parts.level >= LevelOf(Feature::kProviderFields)) {
-    HOLDFAST_ASSIGN_OR_RETURN(foreign, TakeProviderFields(**piece, envelope, parts.policy));
+    HOLDFAST_ASSIGN_OR_RETURN(
+        foreign, TakeProviderFields(**piece, envelope, parts.policy,
+                                    parts.level >= LevelOf(Feature::kProviderBinding)));
   }
   Replace(std::move(foreign.content), piece);
   options_ = std::move(foreign.options);
+  providers_ = std::move(foreign.providers);
+  if (!providers_.empty()) {
+    for (const smtp::EnvelopeRecipient& one : envelope.recipients)
+      bound_addresses_.insert(format("{}@{}", one.local_part, one.domain));
+  }
   release_at_ = std::max(envelope.release_at, options_.send_at);
   campaign_ = std::move(fields.campaign);
   const StreamRequest request{.stream = envelope.stream.empty() ? fields.stream : envelope.stream,
@@ -114,6 +123,10 @@ void StreamIntake::Complete(command::Enqueue* enqueue) const {
     envelope.set_release_us(release_us);
   }
   AddProviderLabels(options_, envelope);
+  for (command::Recipient& one : *envelope.mutable_recipients()) {
+    if (bound_addresses_.contains(one.address()))
+      one.mutable_providers()->Assign(providers_.begin(), providers_.end());
+  }
   if (!campaign_.empty()) {
     envelope.set_campaign(campaign_);
     envelope.set_mailing(campaign_id_);

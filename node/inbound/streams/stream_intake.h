@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "base/status.h"
@@ -39,7 +40,7 @@ class StreamIntake {
   // sets refusal().
   absl::Status Inspect(const smtp::Envelope& envelope, const Parts& parts,
                        std::shared_ptr<const std::string>* piece);
-  // Adds the stream, campaign, labels and release time to an otherwise complete command.
+  // Adds the stream, campaign, labels, providers and release time to an otherwise complete command.
   void Complete(command::Enqueue* enqueue) const;
 
   const std::optional<smtp::Reply>& refusal() const { return refusal_; }
@@ -52,6 +53,8 @@ class StreamIntake {
   void Replace(std::optional<std::string> content, std::shared_ptr<const std::string>* piece);
 
   ProviderOptions options_;
+  std::set<std::string> providers_;
+  std::set<std::string> bound_addresses_;  // Without archive copies, and what milters add.
   std::string stream_;
   bool bulk_ = false;
   bool ignores_opt_outs_ = false;

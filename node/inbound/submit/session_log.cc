@@ -23,10 +23,9 @@ MailEvent Rejected(const smtp::ClientFacts& client, const smtp::Reply& reply) {
 }  // namespace
 
 SessionLog::SessionLog(NodeMetrics& metrics, MetricRegistry& registry, const LeaderTable& leaders,
-                       const NodeHealth& health, const Clock& clock)
+                       const Clock& clock)
     : metrics_(metrics),
       leaders_(leaders),
-      health_(health),
       refused_(),
       clock_(clock),
       tls_failures_(registry.AddCounter(
@@ -39,13 +38,14 @@ SessionLog::SessionLog(NodeMetrics& metrics, MetricRegistry& registry, const Lea
     refused_.at(i) = &registry.AddCounter(
         "holdfast_refused_total",
         "Client connections, commands and messages that were refused, by reason.",
-        {{"reason", std::string(kRefusalReasonNames.at(i))}});
+        {{"reason", std::string(smtp::kRefusalReasonNames.at(i))}});
   }
 }
 
 void SessionLog::CountRefused(const smtp::Reply& reply) {
-  const RefusalReason reason =
-      ReasonOf(reply, {.has_majority = leaders_.AnyHasLeader(), .ready = health_.MayAccept().ok()});
+  smtp::RefusalReason reason = reply.reason();
+  if (reason == smtp::RefusalReason::kNotReady && !leaders_.AnyHasLeader())
+    reason = smtp::RefusalReason::kNoMajority;
   refused_.at(static_cast<size_t>(reason))->Increment();
 }
 

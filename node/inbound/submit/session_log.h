@@ -15,9 +15,8 @@
 #include "node/common/metrics.h"
 #include "node/common/node_metrics.h"
 #include "node/inbound/quota/sender_rate_limiter.h"
-#include "node/inbound/submit/refusal_reason.h"
-#include "node/replication/env/node_health.h"
 #include "node/replication/groups/leader_table.h"
+#include "smtp/protocol/refusal_reason.h"
 #include "smtp/server/session_observer.h"
 
 namespace holdfast::node {
@@ -26,7 +25,7 @@ class SessionLog final : public smtp::SessionObserver {
  public:
   // Registers holdfast_refused_total and the counters of failed sessions.
   SessionLog(NodeMetrics& metrics, MetricRegistry& registry, const LeaderTable& leaders,
-             const NodeHealth& health, const Clock& clock);
+             const Clock& clock);
 
   void OnConnect(const smtp::ClientFacts& client) override;
   void OnTurnedAway(const smtp::ClientFacts& client, const smtp::Reply& reply) override;
@@ -53,8 +52,7 @@ class SessionLog final : public smtp::SessionObserver {
 
   NodeMetrics& metrics_;
   const LeaderTable& leaders_;
-  const NodeHealth& health_;
-  std::array<Counter*, kRefusalReasonNames.size()> refused_;  // By RefusalReason.
+  std::array<Counter*, smtp::kRefusalReasonNames.size()> refused_;  // By RefusalReason.
   std::atomic<SenderRateLimiter*> rates_{nullptr};
   std::atomic<const RejectionListener*> rejections_{nullptr};
   const Clock& clock_;

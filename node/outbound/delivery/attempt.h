@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -74,8 +75,9 @@ struct AttemptTask {
   uint64_t leadership = 0;  // Of the group's duties, in which it was granted.
   std::string destination;
   uint32_t attempts_before = 0;
-  std::string last_rule;         // The outcome rule that has deferred its first recipient.
-  bool tests_first_hop = false;  // Although its route's fallback is in use.
+  std::string last_rule;            // The outcome rule that has deferred its first recipient.
+  bool tests_first_hop = false;     // Although its route's fallback is in use.
+  std::set<std::string> providers;  // Those of its recipients; see command::Recipient.
   absl::Time accepted;
   std::string message_id;
   MailTrust vouched = MailTrust::kUnknown;
@@ -155,6 +157,10 @@ struct AttemptReport {
   absl::Duration wait;
   // The recipients do not expire with this attempt, whatever their age.
   bool postpones_expiry = false;
+  // The sender gets its delay DSN now, unless NOTIFY declines it.
+  bool reports_delay = false;
+  // Nothing was sent: these are the replies of the last attempt, whose refusals are now final.
+  bool is_replayed = false;
   // We ended it ourselves before the dot; nothing was sent and it doesn't count.
   bool not_sent = false;
   std::string not_sent_reason;

@@ -97,6 +97,12 @@ void LogConversion(const AttemptTask& task, std::string_view converted) {
   Log(LogLevel::kInfo, "converted", {{"queue_id", task.queue_id}, {"reason", converted}});
 }
 
+LoginSource LoginSourceOf(const AttemptTask& task) {
+  const Source* const source = task.source.get();
+  if (source == nullptr || !source->ip || source->request.pool.empty()) return {};
+  return {source->ip->ToString(), source->request.usable};
+}
+
 }  // namespace
 
 AttemptConversation::AttemptConversation(AttemptRunner& runner, AttemptPlace place,
@@ -362,8 +368,8 @@ boost::asio::awaitable<LoginPass> AttemptConversation::AskForLogin() {
   ProviderAuthGate* const logins = runner_.options_.logins;
   HOLDFAST_CHECK(logins != nullptr) << "a route with a login, and nobody who knows its secret";
   const RouteSettings* const route = &route_;
-  auto start = [logins, route](auto done) {
-    logins->Enter(*route, std::function<void(LoginPass)>(std::move(done)));
+  auto start = [logins, route, address = LoginSourceOf(*task_).address](auto done) {
+    logins->Enter(*route, std::function<void(LoginPass)>(std::move(done)), address);
   };
   LoginPass pass = co_await AwaitCallback<LoginPass>(start);
   co_return pass;
@@ -374,7 +380,7 @@ void AttemptConversation::EndLogin(const LoginPass& pass, const smtp::Connection
   const bool failed = opened.connection == nullptr;
   LoginAnswer answer = LoginAnswerOf(failed ? &opened.failures.back().failure : nullptr);
   if (failed && aborted_) answer.end = LoginEnd::kUnknown;
-  runner_.options_.logins->Leave(route_, pass, answer.end, answer.text);
+  runner_.options_.logins->Leave(route_, pass, answer.end, answer.text, LoginSourceOf(*task_));
   report_.login_failed = answer.end == LoginEnd::kRefused || answer.end == LoginEnd::kImpossible;
   if (report_.login_failed) WaitForNextHop(absl::UnavailableError(ToAbsl(answer.text)));
 }

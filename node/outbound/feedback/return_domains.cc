@@ -106,7 +106,8 @@ class ReturnDomainCheck final : public smtp::SessionCheck {
     }
     question.decided_by = "return domain";
     if (question.rcpt.accepted > 0) {
-      question.reply = smtp::Reply(452, {4, 5, 3}, "Send each report in a transaction of its own");
+      question.reply = smtp::Reply(452, {4, 5, 3}, smtp::RefusalReason::kLimits,
+                                   "Send each report in a transaction of its own");
       co_return;
     }
     // After a refused report, this question may be about another domain.
@@ -138,8 +139,14 @@ class ReturnDomainCheck final : public smtp::SessionCheck {
  private:
   static smtp::Reply RefusalOf(const absl::Status& why) {
     if (absl::IsNotFound(why))
-      return {550, {5, 1, 1}, "This return path is invalid or has expired"};
-    return {451, {4, 3, 0}, "The return path cannot be verified now; try again later"};
+      return {550,
+              {5, 1, 1},
+              smtp::RefusalReason::kUnknownRecipient,
+              "This return path is invalid or has expired"};
+    return {451,
+            {4, 3, 0},
+            smtp::RefusalReason::kFailed,
+            "The return path cannot be verified now; try again later"};
   }
 
   bool IsOurs(const smtp::CheckQuestion& question) const {
@@ -163,7 +170,8 @@ class ReturnDomainCheck final : public smtp::SessionCheck {
       question.relay_denied = false;
       question.targets.push_back(*std::move(postmaster.path));
     } else {
-      question.reply = smtp::Reply(550, {5, 1, 1}, "No such user here");
+      question.reply =
+          smtp::Reply(550, {5, 1, 1}, smtp::RefusalReason::kUnknownRecipient, "No such user here");
     }
   }
 

@@ -33,6 +33,7 @@ struct SourceRequest {
   bool pause_when_blocked = true;
   std::vector<std::string> paused = {};     // Addresses that must not be used.
   std::vector<std::string> preferred = {};  // Those that come before all others.
+  std::vector<std::string> usable = {};     // With SMTP AUTH: the pool's addresses that nodes hold.
 };
 
 struct Source {

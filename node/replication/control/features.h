@@ -54,6 +54,9 @@ enum class Feature : uint32_t {
   kSecondPrimaries = 5,
   kPauseEvidence = 5,  // The last three members of PauseTest.
   kStoredRules = 5,    // A recipient's row names the rule that deferred it.
+  kPathEvidence = 5,   // A refusal is final only with evidence that its path works.
+
+  kProviderBinding = 6,  // Recipient.providers.
 };
 
 constexpr uint32_t LevelOf(Feature feature) { return static_cast<uint32_t>(feature); }

@@ -81,6 +81,16 @@ FloorState NodeHealth::floor() const {
   return floor_;
 }
 
+void NodeHealth::SetSendersAtLimit(std::vector<SenderAtLimit> senders) {
+  MutexLock lock(mutex_);
+  senders_at_limit_ = std::move(senders);
+}
+
+std::vector<SenderAtLimit> NodeHealth::senders_at_limit() const {
+  MutexLock lock(mutex_);
+  return senders_at_limit_;
+}
+
 void NodeHealth::SetBackup(BackupHealth backup) {
   MutexLock lock(mutex_);
   backup_ = std::move(backup);

@@ -18,6 +18,7 @@
 #include "node/common/problem.h"
 #include "node/replication/env/disk_budget.h"
 #include "node/replication/env/local_accounts.h"
+#include "node/replication/env/sender_at_limit.h"
 #include "node/replication/groups/leader_table.h"
 
 namespace holdfast::node {
@@ -95,6 +96,9 @@ class NodeHealth {
   bool crash_backoff() const { return crash_backoff_; }
   void SetBackup(BackupHealth backup);
   BackupHealth backup() const;
+  // In the whole cluster, as SenderRateLimiter knows them.
+  void SetSendersAtLimit(std::vector<SenderAtLimit> senders);
+  std::vector<SenderAtLimit> senders_at_limit() const;
   // A milter that the policy requires is down. Only Ready() reports it: the node still accepts mail
   // that the milter does not filter, and still leads its groups.
   void SetFilterDown(std::string why);
@@ -149,6 +153,7 @@ class NodeHealth {
   std::map<Problem::Kind, Problem> problems_ ABSL_GUARDED_BY(mutex_);
   std::string cannot_replicate_ ABSL_GUARDED_BY(mutex_);
   BackupHealth backup_ ABSL_GUARDED_BY(mutex_);
+  std::vector<SenderAtLimit> senders_at_limit_ ABSL_GUARDED_BY(mutex_);
   FloorState floor_ ABSL_GUARDED_BY(mutex_);
   std::string filter_down_ ABSL_GUARDED_BY(mutex_);
 };

@@ -42,7 +42,7 @@ void LogAnnouncements(const record::Announcements& state) {
 ActionAnnouncer::ActionAnnouncer(const Parts& parts) : parts_(parts), actions_(parts) {
   for (const char* kind : {"destination_pause", "next_hop_pause", "sender_pause", "address_pause",
                            "avoided_host", "fallback", "route_fault", "outage", "mailing_pause",
-                           "user_suspension", "node_rebuild", "old_store"}) {
+                           "user_suspension", "node_rebuild", "old_store", "rate_limit"}) {
     gauges_[kind] = &parts.registry.AddGauge(
         "holdfast_automatic_actions",
         "Automatic actions in force in the cluster, as in holdfast action list.", {{"kind", kind}});

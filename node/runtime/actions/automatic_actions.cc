@@ -137,6 +137,13 @@ std::vector<ActionInForce> AutomaticActions::ListWithRemedies() {
   MutexLock lock(mutex_);
   ReadUsers();
   std::vector<ActionInForce> actions = users_;
+  for (const auto& [problem, since] : parts_.health.senders_at_limit()) {
+    const bool is_user = problem.kind == Problem::kUserAtLimit;
+    actions.push_back(NewAction("rate_limit",
+                                format("{} {}", is_user ? "user" : "client", problem.target),
+                                absl::ToUnixMicros(since), problem.text, {"overview"}));
+    if (is_user) actions.back().action.set_user(problem.target);
+  }
   for (uint32_t i = 0; i < parts_.queue_groups; ++i) {
     ReadMailings(GroupId{i + 1}, &mailings_[i]);
     for (const auto& [id, action] : mailings_[i].paused) actions.push_back(action);

@@ -1,7 +1,7 @@
 // node/runtime/actions/automatic_actions.h
 // AutomaticActions lists what the cluster has decided by itself and still applies: pauses, faults
-// of routes, outages, paused mailings, suspended users and rebuilds. It reads this node's replicas,
-// so the code that decides an action need not report it.
+// of routes, outages, paused mailings, suspended or rate-limited users, and rebuilds. It reads this
+// node's replicas, so the code that decides an action need not report it.
 // Threads:  thread-safe. List() may read the disk.
 // Lifetime: everything in Parts outlives it.
 #pragma once

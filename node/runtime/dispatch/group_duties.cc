@@ -331,17 +331,18 @@ void GroupDuties::StartAttempt(queue::Grant grant) {
     EndGrant(grant.key, grant.attempt_id, queue::AttemptEnded::Kind::kGone, "");
     return;
   }
-  const Suspicion suspicion = parts_.notes.Of(grant.key);
-  if (suspicion == Suspicion::kQuarantine) {
+  if (holds_.HoldIfUnsafe(grant.key, *view, *task->policy)) {
     quarantined_.emplace(grant.attempt_id, grant.key);
-    holds_.Quarantine(grant.key, *view);
+    // A whole mailing may be held, and other mail needs the connections meanwhile.
+    scheduler_.OnConnectionFree(
+        {grant.key, grant.attempt_id, queue::AttemptEnded::Kind::kGone, ""});
     return;
   }
   under_way_.Add(grant.attempt_id, grant.key);
   parts_.metrics.attempts_running.Add(1);
   const uint64_t memory =
       std::min<uint64_t>(view->row.envelope().content_bytes(), kAttemptMemoryMax);
-  task->alone = suspicion == Suspicion::kAttemptAlone;
+  task->alone = parts_.notes.Of(grant.key) == Suspicion::kAttemptAlone;
   if (!task->alone) {
     EnterGate(task, grant, memory);
     return;
@@ -377,13 +378,14 @@ void GroupDuties::FollowQuarantine() {
   for (auto one = quarantined_.begin(); one != quarantined_.end();) {
     const auto [attempt_id, key] = *one;
     const UnitViews::View view = Show(key);
-    if (view != nullptr && !view->row.held()) {
-      holds_.Quarantine(key, *view);
+    const bool is_ready = view != nullptr && !view->row.held();
+    if (is_ready && holds_.HoldIfUnsafe(key, *view, *parts_.policy.Current())) {
       ++one;
       continue;
     }
     one = quarantined_.erase(one);
-    EndGrant(key, attempt_id, queue::AttemptEnded::Kind::kGone, "");
+    EndGrant(key, attempt_id,
+             is_ready ? queue::AttemptEnded::Kind::kNotSent : queue::AttemptEnded::Kind::kGone, "");
   }
 }
 
@@ -426,6 +428,7 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
                                 recipient.rule() == RuleName(OutcomeRule::kAvoidedHost),
                                 row.is_copy()});
     if (task->recipients.size() == 1) task->last_rule = recipient.rule();
+    task->providers.insert(row.providers().begin(), row.providers().end());
   }
   if (task->recipients.empty()) return nullptr;
   for (const queue::rows::BodyRefRow& body : view.row.bodies()) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "node/config/stream_settings.h"
+#include "node/inbound/streams/provider_fields.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/limits/destination_limits.h"
@@ -149,7 +150,10 @@ void GroupDuties::StartAdmitted(const std::shared_ptr<AttemptTask>& task, const 
   // It may have waited long, and has permits for the route of that time.
   const auto policy = parts_.policy.Current();
   const bool is_rerouted =
-      IsRerouted(*task->policy, *policy, task->destination, task->transaction.reverse_path);
+      IsRerouted(*task->policy, *policy, task->destination, task->transaction.reverse_path) ||
+      !MissedProvider(policy->FirstRouteFor(task->destination, task->mailer.sender),
+                      task->providers)
+           .empty();
   task->policy = policy;
   LeaveOutSuppressed(task.get());
   const absl::Status checked =

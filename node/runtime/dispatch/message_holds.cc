@@ -4,7 +4,9 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "node/inbound/streams/provider_fields.h"
 #include "proto/command.pb.h"
+#include "queue/state/dead_letters.h"
 
 namespace holdfast::node {
 
@@ -15,6 +17,30 @@ void MessageHolds::Propose(const queue::QueueId& message, std::string actor, std
   hold.mutable_hold()->set_actor(std::move(actor));
   hold.mutable_hold()->set_stamped_us(absl::ToUnixMicros(clock_.Now()));
   recorder_.Propose(std::move(hold), {});
+}
+
+bool MessageHolds::HoldIfUnsafe(const queue::UnitKey& unit, const queue::MessageView& view,
+                                const PolicySnapshot& policy) {
+  if (notes_.Of(unit) == Suspicion::kQuarantine) {
+    Quarantine(unit, view);
+    return true;
+  }
+  if (unit.unit >= view.units.size()) return false;
+  const command::Envelope& envelope = view.row.envelope();
+  const queue::rows::UnitRow& row = view.units[unit.unit].row;
+  for (const queue::rows::RecipientRow& one : row.recipients()) {
+    const auto& names = envelope.recipients(static_cast<int>(one.recipient())).providers();
+    if (names.empty() || one.end() != queue::rows::RecipientRow::OPEN) continue;
+    const std::string missed = MissedProvider(
+        policy.FirstRouteFor(row.destination(), envelope.sender()), {names.begin(), names.end()});
+    if (missed.empty()) continue;
+    Propose(
+        unit.queue_id, std::string(queue::kProviderHoldActor),
+        format("only {} can carry out its control fields, and the route for {} does not lead there",
+               missed, row.destination()));
+    return true;
+  }
+  return false;
 }
 
 void MessageHolds::Quarantine(const queue::UnitKey& unit, const queue::MessageView& view) {

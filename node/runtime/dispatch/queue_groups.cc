@@ -96,7 +96,7 @@ void QueueGroups::MakePools(const AttemptEdges& edges) {
   pools_ = std::make_unique<Pools>(Pools::Parts{
       parts_, options_.boot_id, edges.lanes.back().executor, *edges.connector, read_local});
   sources_ = std::make_unique<SourceEntry>(
-      SourceEntry::Parts{parts_, *pools_, shares_.permits(), shares_.next_hops()});
+      SourceEntry::Parts{parts_, *pools_, shares_.permits(), shares_.next_hops(), &logins_});
 }
 
 void QueueGroups::AddToBeat(peer_call::Beat* beat) const { pools_->holders().AddToBeat(beat); }

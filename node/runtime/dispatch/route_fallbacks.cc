@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "node/inbound/streams/provider_fields.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/reputation/outcome_rules.h"
 #include "node/replication/groups/groups.h"
@@ -138,6 +139,12 @@ absl::Status RouteFallbacks::Prepare(AttemptTask& task) {
     return MakeStatus(absl::StatusCode::kUnavailable,
                       "not sent to the fallback, because {} may have the message already",
                       record->mail.place);
+  } else if (!MissedProvider(*first.fallback, task.providers).empty()) {
+    deferred_.push_back({record->mail.RecordName(), task.group, task.queue_id});
+    if (deferred_.size() > kFallbackDeferredMax) deferred_.pop_front();
+    return MakeStatus(absl::StatusCode::kUnavailable,
+                      "not sent to the fallback, because only {} can carry out its control fields",
+                      fmt::join(task.providers, " and "));
   }
   return absl::OkStatus();
 }

@@ -8,6 +8,7 @@
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/pools/pools.h"
 #include "node/outbound/pools/shared_addresses.h"
+#include "node/security/outbound_auth/provider_auth_gate.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
@@ -228,6 +229,20 @@ void SourceEntry::Restrict(const Mail& mail, const MailPath& path, const Source&
                                             : std::vector{source.trial};
 }
 
+std::string SourceEntry::RestrictToLogin(const Mail& mail, const NextHopSite& site,
+                                         SourceRequest* request) {
+  const RouteSettings& route = mail.policy->RouteFor(mail.destination, mail.sender);
+  if (!route.login || parts_.logins == nullptr) return "";
+  request->usable = PathTo(mail, site).addresses;
+  std::string reason;
+  for (const auto& [address, why] : parts_.logins->PausedAddresses(route)) {
+    if (std::ranges::count(request->usable, address) == 0) continue;
+    request->paused.push_back(address);
+    reason = why;
+  }
+  return reason;
+}
+
 void SourceEntry::ChooseNode(const Mail& mail, const NextHopSite& site, Source* source) {
   source->decided = true;
   const MailPath path = PathTo(mail, site);
@@ -270,6 +285,26 @@ std::optional<SourceRequest> SourceEntry::RequestFor(const Mail& mail, const Nex
   return request;
 }
 
+void SourceEntry::BarStream(const Mail& mail, const SourceRequest& request,
+                            const SourceSelector::Choice& choice) {
+  const absl::Duration until =
+      parts_.permits.now() + std::clamp(choice.wait, kSourceBarMin, kSourceBarMax);
+  const auto bar = [&](const std::string& place) {
+    parts_.permits.Bar(format("pool {}{}", mail.stream, place), until, choice.why);
+  };
+  // The receiver's other domains may accept the paused addresses.
+  if (!request.paused.empty()) {
+    bar(format(" {}", mail.destination));
+    return;
+  }
+  bar(choice.whole_pool ? "" : format(" {}", request.receiver));
+  // The scheduler may know no next hop yet, or an outdated one, and would grant again at once.
+  const queue::LimitKey granted = queue::LimitKey::FromText(mail.slot.place);
+  if (!choice.whole_pool && granted.name() != request.receiver) {
+    bar(format(" {}", granted.name()));
+  }
+}
+
 absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Source* source) {
   std::optional<SourceRequest> request = RequestFor(mail, site);
   if (!request) {
@@ -289,6 +324,7 @@ absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Sour
       return absl::OkStatus();
     }
   }
+  const std::string login_refusal = RestrictToLogin(mail, site, &*request);
   if (slots_.size() >= kSlotsRememberedMax) slots_.clear();
   SlotUse& slot = slots_[mail.slot.Name()];
   const absl::Duration now = parts_.clock.SinceBoot();
@@ -297,27 +333,13 @@ absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Sour
   SourceSelector::Choice choice =
       parts_.pools.selector().Choose(*mail.policy->settings().pools, *request, source->history,
                                      is_open ? std::optional(slot.ip) : std::nullopt);
+  if (choice.why.empty()) choice.why = login_refusal;
   if (blocking != nullptr) {
     choice.wait = std::max(blocking->Opens() - parts_.clock.Now(), kSourceBarMin);
     choice.why = format("{} is paused: {}", blocking->TargetText(), blocking->reason);
   }
   if (choice.wait > absl::ZeroDuration()) {
-    const absl::Duration until =
-        parts_.permits.now() + std::clamp(choice.wait, kSourceBarMin, kSourceBarMax);
-    const auto bar = [&](const std::string& place) {
-      parts_.permits.Bar(format("pool {}{}", mail.stream, place), until, choice.why);
-    };
-    // The receiver's other domains may accept the paused addresses.
-    if (!request->paused.empty()) {
-      bar(format(" {}", mail.destination));
-      return absl::ResourceExhaustedError(choice.why);
-    }
-    bar(choice.whole_pool ? "" : format(" {}", request->receiver));
-    // The scheduler may know no next hop yet, or an outdated one, and would grant again at once.
-    const queue::LimitKey granted = queue::LimitKey::FromText(mail.slot.place);
-    if (!choice.whole_pool && granted.name() != request->receiver) {
-      bar(format(" {}", granted.name()));
-    }
+    BarStream(mail, *request, choice);
     return absl::ResourceExhaustedError(choice.why);
   }
   choice.source.history = std::move(source->history);

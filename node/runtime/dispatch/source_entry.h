@@ -18,6 +18,7 @@
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/limits/next_hops.h"
 #include "node/outbound/pools/source.h"
+#include "node/outbound/pools/source_selector.h"
 #include "node/outbound/reputation/attempt_facts.h"
 #include "node/outbound/reputation/mail_path.h"
 #include "node/replication/control/feature_level.h"
@@ -27,6 +28,7 @@
 namespace holdfast::node {
 
 class Pools;
+class ProviderAuthGate;
 
 class SourceEntry {
  public:
@@ -34,6 +36,7 @@ class SourceEntry {
     Pools& pools;
     queue::AttemptPermits& permits;
     const NextHops& next_hops;
+    const ProviderAuthGate* logins = nullptr;  // Null: no route has a login.
   };
   explicit SourceEntry(const Parts& parts) : parts_(parts) {}
 
@@ -75,6 +78,8 @@ class SourceEntry {
   // Which addresses pauses and earlier refusals leave. If none, `*blocking` is set to the pause.
   void Restrict(const Mail& mail, const MailPath& path, const Source& source,
                 SourceRequest* request, const Pause** blocking) const;
+  // Excludes the pool addresses whose SMTP AUTH is paused. Returns the reason of one, if any.
+  std::string RestrictToLogin(const Mail& mail, const NextHopSite& site, SourceRequest* request);
   // Completes a source whose address and holder are chosen. Outside pools it sets the EHLO name.
   // False: the holder no longer claims the address.
   bool Attach(Source* source);
@@ -82,6 +87,9 @@ class SourceEntry {
   void ChooseNode(const Mail& mail, const NextHopSite& site, Source* source);
   // nullopt: no pool applies to this mail.
   std::optional<SourceRequest> RequestFor(const Mail& mail, const NextHopSite& site);
+  // Keeps the scheduler from granting such mail during the choice's wait.
+  void BarStream(const Mail& mail, const SourceRequest& request,
+                 const SourceSelector::Choice& choice);
   // kResourceExhausted: no address may send now.
   absl::Status Decide(const Mail& mail, const NextHopSite& site, Source* source);
 

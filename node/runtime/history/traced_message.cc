@@ -72,11 +72,7 @@ class RecipientStates {
 }  // namespace
 
 std::string ReplyOf(const admin::MailEvent& event) {
-  std::string reply = event.code() == 0 ? "" : std::to_string(event.code()) + ' ';
-  if (!event.text().starts_with(event.enhanced()) && !queue::BeginsWithStatus(event.text()))
-    reply.append(event.enhanced()).append(1, ' ');
-  reply += event.text();
-  return reply;
+  return queue::RecordedReplyText(event.code(), event.enhanced(), event.text());
 }
 
 std::vector<admin::TracedRecipient> RecipientsOf(std::string_view queue_id,

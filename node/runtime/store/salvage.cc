@@ -225,6 +225,7 @@ void GroupSalvage::ExportKeptCopies(const ReplayedQueue& queue) {
     command::Recipient& recipient = *mail.mutable_envelope()->add_recipients();
     recipient.set_address(copy.address);
     recipient.set_destination(copy.destination);
+    *recipient.mutable_providers() = row.providers();
     if (row.failed()) mail.add_dead_letters(copy.address);
   });
   for (auto& [key, mail] : by_content) {

@@ -277,18 +277,24 @@ smtp::LoginStep Logins::Exchange::Finish(bool proven) {
     const int64_t minutes = absl::ToInt64Minutes(wait_ + absl::Seconds(59));
     return Refuse("too many failures", {454,
                                         {4, 7, 0},
+                                        smtp::RefusalReason::kBadLogin,
                                         format("Too many failed logins from your address; try "
                                                "again in {} minute{}",
                                                minutes, minutes == 1 ? "" : "s")});
   }
   if (logins_.is_removed_()) {
     return Refuse("this node was removed",
-                  {454, {4, 7, 0}, "Temporary authentication failure: this node was removed"});
+                  {454,
+                   {4, 7, 0},
+                   smtp::RefusalReason::kBadLogin,
+                   "Temporary authentication failure: this node was removed"});
   }
   if (!name_.empty() && !unreadable_.ok()) {
-    return Refuse(
-        Message(unreadable_),
-        {454, {4, 7, 0}, "Temporary authentication failure: this node cannot verify passwords"});
+    return Refuse(Message(unreadable_),
+                  {454,
+                   {4, 7, 0},
+                   smtp::RefusalReason::kBadLogin,
+                   "Temporary authentication failure: this node cannot verify passwords"});
   }
   if (!proven || !user_) return Fail("wrong user or password");
   const std::string acts_for = TextOf(gsasl_property_fast(session_, GSASL_AUTHZID));
@@ -297,8 +303,10 @@ smtp::LoginStep Logins::Exchange::Finish(bool proven) {
   // Only the log gives the reason: a thief must not learn that the password is correct.
   if (!IsAllowedNetwork(*user_, try_.client)) return Fail("not from this network");
   if (user_->stopped()) {
-    return Refuse("the user is stopped",
-                  {454, {4, 7, 0}, format("{} is stopped; contact your postmaster", name_)});
+    return Refuse("the user is stopped", {454,
+                                          {4, 7, 0},
+                                          smtp::RefusalReason::kBadLogin,
+                                          format("{} is stopped; contact your postmaster", name_)});
   }
   ++logins_.accepted_;
   logins_.throttle_.OnSuccess(try_, logins_.clock_.Now());
@@ -310,7 +318,10 @@ smtp::LoginStep Logins::Exchange::Finish(bool proven) {
 
 smtp::LoginStep Logins::Exchange::Fail(std::string_view why) {
   logins_.throttle_.OnFailure(try_, logins_.clock_.Now());
-  return Refuse(why, {535, {5, 7, 8}, "Authentication failed: user or password is wrong"});
+  return Refuse(why, {535,
+                      {5, 7, 8},
+                      smtp::RefusalReason::kBadLogin,
+                      "Authentication failed: user or password is wrong"});
 }
 
 // SMTP cannot advertise binding types, so clients try theirs and then fall back to another
@@ -319,8 +330,9 @@ smtp::LoginStep Logins::Exchange::DeclineBinding() const {
   Log(LogLevel::kInfo, "login_binding_unsupported",
       {{try_.unnamed ? "proxy" : "client", try_.client.ToString()}, {"mechanism", mechanism_}});
   smtp::LoginStep step;
-  step.refusal = smtp::Reply(
-      504, {5, 5, 4}, "Unsupported channel binding type; use tls-exporter or another mechanism");
+  step.refusal =
+      smtp::Reply(504, {5, 5, 4}, smtp::RefusalReason::kSyntax,
+                  "Unsupported channel binding type; use tls-exporter or another mechanism");
   return step;
 }
 

@@ -29,8 +29,8 @@ SenderIdentity IdentityOfUser(const std::string& name, const RecordSnapshot& rec
   const std::optional<record::User> user = FindUser(records, name);
   if (user) return IdentityOf(name, *user);
   SenderIdentity identity = IdentityOf(name, record::User());
-  identity.refusal =
-      smtp::Reply(530, {5, 7, 0}, "Authentication required: the user no longer exists");
+  identity.refusal = smtp::Reply(530, {5, 7, 0}, smtp::RefusalReason::kNotAllowed,
+                                 "Authentication required: the user no longer exists");
   return identity;
 }
 
@@ -91,7 +91,10 @@ bool SenderIdentity::MaySendAs(std::string_view address) const {
 }
 
 smtp::Reply SenderIdentity::MayNot(std::string_view address) const {
-  return {553, {5, 7, 1}, format("{} may not send as {}", name, smtp::Printable(address, 320))};
+  return {553,
+          {5, 7, 1},
+          smtp::RefusalReason::kNotAllowed,
+          format("{} may not send as {}", name, smtp::Printable(address, 320))};
 }
 
 std::optional<smtp::Reply> SenderIdentity::CheckReversePath(const smtp::Path& path) const {
@@ -122,7 +125,7 @@ std::optional<SenderIdentity> IdentityOf(const smtp::ClientFacts& client,
 SenderIdentity IdentityOf(const std::string& name, const record::User& user) {
   SenderIdentity identity{name, format("{}/{}", kUserKind, name), LimitsOf(user), {}, std::nullopt};
   if (user.stopped()) {
-    identity.refusal = smtp::Reply(450, {4, 7, 1}, Stopped(name));
+    identity.refusal = smtp::Reply(450, {4, 7, 1}, smtp::RefusalReason::kLimits, Stopped(name));
   } else {
     identity.senders.insert(user.senders().begin(), user.senders().end());
   }

@@ -25,6 +25,11 @@ inline std::string LoginName(const RouteSettings& route) {
                 oauth.service_account, oauth.token_url, oauth.client_secret, oauth.refresh_token);
 }
 
+// The same for one address of an IP pool, which is the end of the name.
+inline std::string LoginNameFrom(const RouteSettings& route, std::string_view address) {
+  return format("{}, from {}", LoginName(route), address);
+}
+
 // Names of the secrets that a route needs.
 inline std::vector<std::string> SecretsOf(const RouteSettings& route) {
   std::vector<std::string> names = {route.client_certificate};

@@ -7,11 +7,26 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "node/config/pool_settings.h"
 #include "node/security/outbound_auth/login_name.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
 namespace {
+
+// For so long an acceptance shows that the credentials are right.
+constexpr absl::Duration kAcceptanceCountsFor = absl::Minutes(10);
+// After a pause of the whole login, sources that were not refused get the first try.
+constexpr absl::Duration kRefusedAddressDelay = absl::Seconds(5);
+
+bool IsInAnyPool(const PolicySettings& policy, const std::string& address) {
+  return policy.pools != nullptr &&
+         std::ranges::any_of(policy.pools->by_name, [&](const auto& pool) {
+           return std::ranges::any_of(pool.second.addresses, [&](const PoolAddress& one) {
+             return one.ip.ToString() == address;
+           });
+         });
+}
 
 std::string RefusalAdvice(const LoginSettings& login, std::string_view answer) {
   if (login.oauth) return "check that the application may send as the login's user";
@@ -51,6 +66,45 @@ absl::StatusOr<LoginSecret> ProviderAuthGate::Read(const LoginSettings& login) c
   return secret;
 }
 
+absl::Duration ProviderAuthGate::PauseEnd() const {
+  return clock_.SinceBoot() + kPause * static_cast<double>(std::max<size_t>(nodes_(), 1));
+}
+
+bool ProviderAuthGate::RefuseAddress(const RouteSettings& route, const LoginSource& source,
+                                     std::string_view answer, Login* login) {
+  login->accepted_from.erase(source.address);
+  if (source.address.empty()) return false;
+  RefusedAddress& refused = login->refused_from[source.address];
+  const std::string why =
+      format("{}:{} rejected SMTP AUTH from {} ({}); that address is not used there", route.host,
+             route.port, source.address, answer);
+  const bool is_new = refused.why != why;
+  refused = {PauseEnd() + kRefusedAddressDelay, why};
+  const auto is_recent = [now = clock_.SinceBoot()](const auto& one) {
+    return now - one.second < kAcceptanceCountsFor;
+  };
+  const auto is_open = [login](const std::string& one) {
+    return !login->refused_from.contains(one);
+  };
+  const bool has_other = std::ranges::any_of(login->accepted_from, is_recent) ||
+                         (login->refused_from.size() < kRefusedAddressesMax &&
+                          std::ranges::any_of(source.pool, is_open));
+  if (has_other && is_new) Log(LogLevel::kWarn, "login_refused", {{"reason", why}});
+  return has_other;
+}
+
+std::map<std::string, std::string> ProviderAuthGate::PausedAddresses(
+    const RouteSettings& route) const {
+  std::map<std::string, std::string> paused;
+  MutexLock lock(mutex_);
+  const auto found = logins_.find(LoginName(route));
+  if (found == logins_.end()) return paused;
+  for (const auto& [address, refused] : found->second.refused_from) {
+    if (clock_.SinceBoot() < refused.until) paused[address] = refused.why;
+  }
+  return paused;
+}
+
 void ProviderAuthGate::Refuse(const std::string& name, Login* login, std::string why) {
   const absl::Duration now = clock_.SinceBoot();
   // Concurrent attempts report the same rejection.
@@ -59,7 +113,7 @@ void ProviderAuthGate::Refuse(const std::string& name, Login* login, std::string
   if (login->why != why) Log(LogLevel::kWarn, "login_refused", {{"reason", why}});
   login->state = Login::State::kRefused;
   login->why = std::move(why);
-  login->until = now + kPause * static_cast<double>(std::max<size_t>(nodes_(), 1));
+  login->until = PauseEnd();
   updates_.push_back({name, login->until, login->why});
   has_updates_.store(true);
 }
@@ -77,7 +131,14 @@ LoginPass ProviderAuthGate::MakePass(const RouteSettings& route, Login* login,
   const std::string name = LoginName(route);
   LoginPass pass;
   const uint64_t version = secret.ok() ? secret->version : 0;
-  if (std::exchange(login->version, version) != version) Open(name, login);
+  if (std::exchange(login->version, version) != version) {
+    Open(name, login);
+    // Tokens change by themselves, also after each rejection.
+    if (!route.login->oauth) {
+      login->refused_from.clear();
+      login->accepted_from.clear();
+    }
+  }
   if (!secret.ok()) {
     Refuse(name, login, InWords(route, LoginEnd::kImpossible, Message(secret.status())));
     pass.status = absl::UnavailableError(ToAbsl(login->why));
@@ -92,9 +153,10 @@ LoginPass ProviderAuthGate::MakePass(const RouteSettings& route, Login* login,
   return pass;
 }
 
-void ProviderAuthGate::Enter(const RouteSettings& route, std::function<void(LoginPass)> done) {
+void ProviderAuthGate::Enter(const RouteSettings& route, std::function<void(LoginPass)> done,
+                             const std::string& address) {
   if (!route.login->oauth) {
-    return EnterWith(route, Read(*route.login), std::move(done));
+    return EnterWith(route, Read(*route.login), std::move(done), address);
   }
   HOLDFAST_CHECK(tokens_ != nullptr) << "an OAuth login requires a token source";
   LoginPass pass;
@@ -109,15 +171,16 @@ void ProviderAuthGate::Enter(const RouteSettings& route, std::function<void(Logi
     }
   }
   if (!pass.status.ok()) return done(std::move(pass));
-  tokens_->Ask(*route.login, want,
-               [this, route, done = std::move(done)](const absl::StatusOr<LoginSecret>& token) {
-                 EnterWith(route, token, done);
-               });
+  tokens_->Ask(
+      *route.login, want,
+      [this, route, address, done = std::move(done)](const absl::StatusOr<LoginSecret>& token) {
+        EnterWith(route, token, done, address);
+      });
 }
 
 void ProviderAuthGate::EnterWith(const RouteSettings& route,
                                  const absl::StatusOr<LoginSecret>& secret,
-                                 std::function<void(LoginPass)> done) {
+                                 std::function<void(LoginPass)> done, const std::string& address) {
   LoginPass pass;
   {
     MutexLock lock(mutex_);
@@ -128,8 +191,13 @@ void ProviderAuthGate::EnterWith(const RouteSettings& route,
     } else {
       pass = MakePass(route, &login, secret);
     }
+    const auto refused = login.refused_from.find(address);
+    if (pass.status.ok() && refused != login.refused_from.end()) {
+      pass.finds_out = clock_.SinceBoot() >= refused->second.until;
+      if (!pass.finds_out) pass = {absl::UnavailableError(ToAbsl(refused->second.why)), {}, false};
+    }
     if (pass.finds_out && std::exchange(login.trying, true)) {
-      login.waiting.push_back({route, std::move(done)});
+      login.waiting.push_back({route, std::move(done), address});
       return;
     }
   }
@@ -150,7 +218,7 @@ void ProviderAuthGate::PassOf(const RouteSettings& route, std::function<void(Log
 }
 
 void ProviderAuthGate::Leave(const RouteSettings& route, const LoginPass& pass, LoginEnd end,
-                             std::string_view answer) {
+                             std::string_view answer, const LoginSource& source) {
   std::vector<Waiting> waiting;
   {
     MutexLock lock(mutex_);
@@ -158,12 +226,20 @@ void ProviderAuthGate::Leave(const RouteSettings& route, const LoginPass& pass, 
     Login& login = logins_[name];
     if (pass.secret.version == login.version) {
       const bool by_token = route.login->oauth.has_value();
-      if (end == LoginEnd::kAccepted) login.refused = 0;
+      if (end == LoginEnd::kAccepted) {
+        login.refused = 0;
+        login.refused_from.erase(source.address);
+        login.accepted_from[source.address] = clock_.SinceBoot();
+      }
       if (end == LoginEnd::kRefused && by_token) login.refused = login.version;
       if (end == LoginEnd::kRefused && by_token && tokens_->IsOld(*route.login, login.version)) {
         Open(name, &login);
       } else if (end == LoginEnd::kRefused || end == LoginEnd::kImpossible) {
-        Refuse(name, &login, InWords(route, end, answer));
+        if (!RefuseAddress(route, source, answer, &login)) {
+          Refuse(name, &login, InWords(route, end, answer));
+        } else if (login.state == Login::State::kOpen) {
+          login.state = Login::State::kUnknown;
+        }
       } else if (end == LoginEnd::kAccepted || pass.finds_out) {
         // The host was unreachable, which is no reason to hold back other attempts here.
         Open(name, &login);
@@ -180,7 +256,7 @@ void ProviderAuthGate::Leave(const RouteSettings& route, const LoginPass& pass, 
       waiting.swap(login.waiting);
     }
   }
-  for (Waiting& one : waiting) Enter(one.route, std::move(one.done));
+  for (Waiting& one : waiting) Enter(one.route, std::move(one.done), one.address);
 }
 
 bool ProviderAuthGate::IsRefused(const RouteSettings& route) const {
@@ -190,7 +266,10 @@ bool ProviderAuthGate::IsRefused(const RouteSettings& route) const {
 
 void ProviderAuthGate::Reopen(const RouteSettings& route) {
   MutexLock lock(mutex_);
-  if (FindRefused(route) != nullptr) Open(LoginName(route), &logins_[LoginName(route)]);
+  if (FindRefused(route) == nullptr) return;
+  Login& login = logins_[LoginName(route)];
+  Open(LoginName(route), &login);
+  login.refused_from.clear();
 }
 
 bool ProviderAuthGate::HasUpdates(const LoginSettings& settings, uint64_t version) const {
@@ -217,7 +296,9 @@ void ProviderAuthGate::Tick() {
     if (!HasUpdates(one.settings, one.version)) continue;
     MutexLock lock(mutex_);
     Login& login = logins_[one.name];
-    if (login.version == one.version) Open(one.name, &login);
+    if (login.version != one.version) continue;
+    Open(one.name, &login);
+    login.refused_from.clear();
   }
 }
 
@@ -247,7 +328,16 @@ RefusedLoginMap ProviderAuthGate::Refused(const PolicySnapshot& policy) const {
   RefusedLoginMap refused;
   MutexLock lock(mutex_);
   for (const auto& [key, route] : policy.settings().routes) {
-    if (const Login* const login = FindRefused(route)) refused[LoginName(route)] = login->why;
+    const auto found = route.login ? logins_.find(LoginName(route)) : logins_.end();
+    if (found == logins_.end()) continue;
+    const auto& [name, login] = *found;
+    if (login.state == Login::State::kRefused) {
+      refused[name] = login.why;
+      continue;
+    }
+    for (const auto& [address, one] : login.refused_from) {
+      if (IsInAnyPool(policy.settings(), address)) refused[LoginNameFrom(route, address)] = one.why;
+    }
   }
   return refused;
 }

@@ -11,6 +11,9 @@
 // cluster as a whole retries about once per kPause. A new value of the secret ends the pause. A
 // rejected token is first replaced, and the new one is tried.
 //
+// A rejection from an address of an IP pool pauses only that address, whatever the reply says, if
+// another source may work: one that was accepted lately, or an untried one of that pool.
+//
 // Threads:  thread-safe. `done` runs once, on any thread, possibly inside Enter().
 // Lifetime: the constructor's arguments outlive it. Close() completes all waiting calls.
 // Limits:   logins are bounded by the policies, and waiters by the number of attempts.
@@ -52,6 +55,12 @@ enum class LoginEnd {
   kUnknown,     // The attempt ended before authentication.
 };
 
+// Where an attempt authenticates from. Outside IP pools both members are empty.
+struct LoginSource {
+  std::string address;
+  std::vector<std::string> pool;  // Its usable addresses.
+};
+
 // A paused login.
 struct LoginPause {
   std::string login;     // LoginName().
@@ -59,26 +68,31 @@ struct LoginPause {
   std::string why;
 };
 
-// By LoginName(): why the login was refused, and what to do.
+// By LoginName() or LoginNameFrom(): why the login was refused, and what to do.
 using RefusedLoginMap = std::map<std::string, std::string>;
 
 class ProviderAuthGate {
  public:
   static constexpr absl::Duration kPause = absl::Minutes(1);
+  // After rejections from so many addresses, and no acceptance, the credentials count as wrong.
+  static constexpr size_t kRefusedAddressesMax = 4;
 
   // `nodes`: the number of nodes that share the retries. Both functions are called on any thread.
   // `tokens` may be null if no login uses OAuth.
   ProviderAuthGate(const Clock& clock, ReadSecret read, std::function<size_t()> nodes,
                    TokenSource* tokens = nullptr);
 
-  // The route must have a login.
-  void Enter(const RouteSettings& route, std::function<void(LoginPass)> done);
+  // The route must have a login. `address`: as in LoginSource.
+  void Enter(const RouteSettings& route, std::function<void(LoginPass)> done,
+             const std::string& address = "");
   // For a test: ignores any pause, and passes on the underlying error instead of kUnavailable.
   void PassOf(const RouteSettings& route, std::function<void(LoginPass)> done,
               bool new_token = true);
   // Call once after each granted Enter(). `answer`: the server's reply, or why AUTH was not sent.
   void Leave(const RouteSettings& route, const LoginPass& pass, LoginEnd end,
-             std::string_view answer);
+             std::string_view answer, const LoginSource& source = {});
+  // The pool addresses from which the route's login is paused, and why.
+  std::map<std::string, std::string> PausedAddresses(const RouteSettings& route) const;
 
   // Whether the last use of the route's login failed.
   bool IsRefused(const RouteSettings& route) const;
@@ -101,6 +115,11 @@ class ProviderAuthGate {
   struct Waiting {
     RouteSettings route;
     std::function<void(LoginPass)> done;
+    std::string address;
+  };
+  struct RefusedAddress {
+    absl::Duration until;
+    std::string why;
   };
   struct Login {
     enum class State { kUnknown, kOpen, kRefused };
@@ -112,6 +131,9 @@ class ProviderAuthGate {
     absl::Duration until;    // The end of the pause, with kRefused.
     std::string why;
     std::vector<Waiting> waiting;
+    // The last result from each LoginSource::address: a rejection, or the time of an acceptance.
+    std::map<std::string, RefusedAddress> refused_from;
+    std::map<std::string, absl::Duration> accepted_from;
   };
 
   // nullptr unless the login's last use was rejected.
@@ -119,7 +141,11 @@ class ProviderAuthGate {
   // The password, and the user name if that is a secret too.
   absl::StatusOr<LoginSecret> Read(const LoginSettings& login) const;
   void EnterWith(const RouteSettings& route, const absl::StatusOr<LoginSecret>& secret,
-                 std::function<void(LoginPass)> done);
+                 std::function<void(LoginPass)> done, const std::string& address);
+  absl::Duration PauseEnd() const;
+  // Returns whether another source may work, so that the login as a whole is not paused.
+  bool RefuseAddress(const RouteSettings& route, const LoginSource& source, std::string_view answer,
+                     Login* login) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool HasUpdates(const LoginSettings& settings, uint64_t version) const;
   LoginPass MakePass(const RouteSettings& route, Login* login,
                      const absl::StatusOr<LoginSecret>& secret)

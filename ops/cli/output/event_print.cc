@@ -79,7 +79,9 @@ void AddAnswer(const admin::MailEvent& event, const EventStyle& style, Line& lin
   const std::string& text = event.text();
   const bool said =
       text.starts_with(event.enhanced()) || text.starts_with("4.") || text.starts_with("5.");
-  if (!said) answer += event.enhanced() + " ";
+  // A reply without an enhanced code has the status X.0.0.
+  const bool is_placeholder = event.code() != 0 && event.enhanced().ends_with(".0.0");
+  if (!said && !is_placeholder) answer += event.enhanced() + " ";
   line.Add("", answer + text, kAnswerCharactersMax);
   line.Add("reason", event.bounce_class());
   if (event.late()) line.Add("", "reported by a DSN");

@@ -83,7 +83,9 @@ export function resultsOf({ messages, rejections }: TraceResponse): TracedMessag
 /** "550 5.1.1 No such user". */
 export function replyOf({ code, enhanced, text }: MailEvent): string {
   // A refusal that is deferred has the status 4.x.x, although its text begins with 5.x.x.
-  return [code, !/^[245]\.\d+\.\d+/.test(text) && enhanced, text].filter(Boolean).join(" ");
+  // A reply without an enhanced code has the status X.0.0.
+  const omitted = /^[245]\.\d+\.\d+/.test(text) || (code !== 0 && enhanced.endsWith(".0.0"));
+  return [code, !omitted && enhanced, text].filter(Boolean).join(" ");
 }
 
 /** The name in "mx1.big.example [192.0.2.1]:25", or the address in "192.0.2.7:50112". */

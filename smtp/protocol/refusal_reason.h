@@ -1,0 +1,39 @@
+// smtp/protocol/refusal_reason.h
+// Why a client's connection, command or message was refused. The code that refuses puts it into its
+// Reply. The names are label values of holdfast_refused_total: add to them, and never rename one.
+// Threads: values.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <string_view>
+
+namespace holdfast::smtp {
+
+enum class RefusalReason {
+  kNoRoom,            // Disk space or memory is exhausted.
+  kNoMajority,        // There is no quorum.
+  kNotReady,          // The node is starting, drained, overloaded or otherwise not ready.
+  kFailed,            // The commit failed, timed out or has an unknown outcome.
+  kLimits,            // A limit on connections, errors or recipients, or a suspended user.
+  kUnknownRecipient,  // Not in the relay domain's recipient list.
+  kNotAllowed,        // Relaying denied, sender not allowed, or authentication required.
+  kBadLogin,
+  kTooLarge,
+  kContent,  // Invalid bytes in the message.
+  kLoop,
+  kSilent,          // The client timed out.
+  kSyntax,          // Invalid commands, or commands out of order.
+  kUnverified,      // The primary cannot be asked whether the recipient exists.
+  kQuota,           // Too much mail is queued for a hosted domain.
+  kFilterDeferred,  // A milter has deferred the mail, or is unavailable.
+  kOther,
+};
+
+inline constexpr std::array<std::string_view, 17> kRefusalReasonNames = {
+    "no_room",     "no_majority", "not_ready", "failed",          "limits", "unknown_recipient",
+    "not_allowed", "bad_login",   "too_large", "content",         "loop",   "silent",
+    "syntax",      "unverified",  "quota",     "filter_deferred", "other"};
+static_assert(kRefusalReasonNames.size() == static_cast<size_t>(RefusalReason::kOther) + 1);
+
+}  // namespace holdfast::smtp
