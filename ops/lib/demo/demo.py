@@ -1,4 +1,4 @@
-"""`ops/dev demo`: three nodes, real mail by swaks, kill -9 of one in the middle, and an account at the end.
+"""The demo: three nodes, real mail by SMTP, kill -9 of one in the middle, and an account at the end.
 
 The senders use all three nodes in turn; who talks to the dead one goes to the next, as clients do. The dead
 node's share of the queue is delivered by the other two before it is started again. A mailing
@@ -12,7 +12,10 @@ Exit 0 only if every recipient that was acknowledged with 250 ended delivered, o
 """
 
 import argparse
+import contextlib
+import os
 import queue
+import smtplib
 import subprocess
 import sys
 import threading
@@ -22,6 +25,7 @@ import account
 import cases
 import cluster as cluster_module
 import demo_keep
+import demo_kill
 import demo_mailing
 import harness
 import sink as sink_module
@@ -30,7 +34,9 @@ REJECT_EVERY = 12
 DEFER_EVERY = 10
 DOMAINS = ("harbour.test", "lighthouse.test", "anchor.test", "capstan.test")
 SENDER_DOMAIN = "office.test"
-SWAKS_SECONDS = 30
+SMTP_SECONDS = 30
+# Before each message of a client, so that the demo is slow enough to watch.
+PAUSE_SECONDS = 0.25
 
 
 def make_jobs(count):
@@ -41,9 +47,9 @@ def make_jobs(count):
 
 
 class Senders:
-    """swaks, several at a time. A failed one is repeated under a new id: it was never acknowledged."""
+    """SMTP clients, several at a time. A failed message is repeated under a new id: it was never acknowledged."""
 
-    def __init__(self, nodes, jobs, parallel):
+    def __init__(self, nodes, jobs, parallel, at_half):
         self.nodes = nodes
         self.acknowledged = []
         self.repeats = 0
@@ -51,6 +57,7 @@ class Senders:
         self._jobs = queue.SimpleQueue()
         for job in jobs:
             self._jobs.put((*job, 0))
+        self._half, self._at_half = self._jobs.qsize() // 2, at_half
         self._lock = threading.Lock()
         self._stop = threading.Event()
         self._threads = [threading.Thread(target=self._work, daemon=True) for _ in range(parallel)]
@@ -63,21 +70,23 @@ class Senders:
     def stop(self):
         self._stop.set()
         for thread in self._threads:
-            thread.join(SWAKS_SECONDS)
+            thread.join(SMTP_SECONDS)
 
     def accepted(self):
         with self._lock:
             return len(self.acknowledged)
 
     def _work(self):
-        while not self._stop.is_set():
+        while not self._stop.wait(PAUSE_SECONDS):
             try:
                 number, sender, recipient, tries = self._jobs.get_nowait()
             except queue.Empty:
                 return
+            if (number, tries) == (self._half, 0):
+                self._at_half()
             identity = f"demo-{number}-{tries}"
             node = self.nodes[(number + tries) % len(self.nodes)]
-            if self._swaks(node, sender, recipient, identity):
+            if self._send(node, sender, recipient, identity):
                 with self._lock:
                     self.acknowledged.append(account.Acknowledged(identity, sender, recipient))
                 continue
@@ -87,19 +96,18 @@ class Senders:
                 with self._lock:
                     self.gave_up.append(recipient)
                 continue
-            self._stop.wait(0.3)  # As a client would: not at once.
             self._jobs.put((number, sender, recipient, tries + 1))
 
-    def _swaks(self, node, sender, recipient, identity):
-        command = ["swaks", "--server", f"127.0.0.1:{node.smtp_port}", "--helo", "client.test",
-                   "--from", sender, "--to", recipient, "--header", f"Subject: demo {identity}",
-                   "--header", f"{account.ID_FIELD}: {identity}", "--body", f"Demo message {identity}.",
-                   "--timeout", "20s", "--silent", "3"]
-        try:
-            return subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
-                                  stderr=subprocess.DEVNULL, timeout=SWAKS_SECONDS, check=False).returncode == 0
-        except subprocess.TimeoutExpired:
-            return False
+    def _send(self, node, sender, recipient, identity):
+        """True after a 250 to the final dot, whatever becomes of QUIT."""
+        message = (f"From: {sender}\nTo: {recipient}\nSubject: demo {identity}\n{account.ID_FIELD}: {identity}\n\n"
+                   f"Demo message {identity}.\n")
+        accepted = False
+        with contextlib.suppress(OSError), \
+                smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", SMTP_SECONDS) as client:
+            client.sendmail(sender, [recipient], message)
+            accepted = True
+        return accepted
 
 
 class Show:
@@ -141,13 +149,14 @@ class Show:
                  f"  bounced {len(notices):3}")
 
 
-def kill_one(cluster, show):
-    victim = cluster.nodes[1]
-    counts = victim.queue() or {}
-    pid = victim.process.pid
-    victim.kill()
-    show.say(f"kill -9 of node 2 (pid {pid}) with {counts.get('messages', '?')} messages in the cluster's queue")
-    return victim
+def kill_one(cluster, mailing, show):
+    show_status(cluster.nodes[0])
+    mailing.start(cluster.nodes[demo_kill.VICTIM - 1])
+    show.say(f"node 2 accepted a mailing for {len(mailing.addresses)} recipients; "
+             f"{len(mailing.received())} have it so far")
+    kill = demo_kill.Kill(cluster)
+    show.say(kill.line)
+    return kill
 
 
 def show_status(node):
@@ -162,22 +171,22 @@ def settled(cluster, senders, sink):
 
 
 def run(options, cluster, sink, mailing):
-    senders = Senders(cluster.nodes, make_jobs(options.messages), options.parallel)
+    # Shortly before the kill, the receiver stops answering that node, so that it dies with mail that is due.
+    host = cluster_module.host_name(demo_kill.VICTIM)
+    senders = Senders(cluster.nodes, make_jobs(options.messages), options.parallel, lambda: sink.hold(host))
     show = Show(cluster, sink, senders)
     ports = ", ".join(f"127.0.0.1:{node.smtp_port}" for node in cluster.nodes)
     show.say(f"three nodes take mail on {ports}; the receiving server is 127.0.0.1:{sink.port}")
-    show.say(f"swaks sends {options.messages} messages, {options.parallel} at a time")
+    show.say(f"{options.parallel} clients send {options.messages} messages")
     deadline = time.monotonic() + options.deadline
-    victim = None
+    kill = victim = None
     try:
         while time.monotonic() < deadline:
             show.table()
-            if victim is None and senders.accepted() >= options.messages // 2:
-                show_status(cluster.nodes[0])
-                mailing.start(cluster.nodes[1])
-                show.say(f"node 2 accepted a mailing for {len(mailing.addresses)} recipients; "
-                         f"{len(mailing.received())} have it so far")
-                victim = kill_one(cluster, show)
+            if victim is None and (sink.held(host) or not senders.running()):
+                kill = kill_one(cluster, mailing, show)
+                sink.let_go(host)
+                victim = kill.node
             for node in cluster.nodes:
                 if node is not victim and node.process.poll() is not None:
                     raise cases.CaseFailed(f"holdfastd ended with {node.process.returncode}:\n{node.log_tail()}")
@@ -193,11 +202,11 @@ def run(options, cluster, sink, mailing):
         show_status(cluster.nodes[0])
         seconds = victim.start()
         show.say(f"node 2 started again (pid {victim.process.pid}), accepting mail after {seconds:.1f} s")
-    return senders, victim is not None
+    return senders, kill
 
 
-def judge(senders, killed, sink, messages):
-    """Prints what is wrong, then the account as the last line; returns the exit code."""
+def judge(senders, kill, sink, messages):
+    """Prints what is wrong, then the kill, the failover time and the account; returns the exit code."""
     copies, notices = sink.account_parts()
     result = account.account(senders.acknowledged, copies, notices)
     failed = {(notice.id, notice.recipient.lower()) for notice in notices if notice.action == "failed"}
@@ -208,29 +217,32 @@ def judge(senders, killed, sink, messages):
         faults.append(f"bounce missing: {len(missing)}, for example {missing[0].recipient}")
     if senders.gave_up or result.accepted != messages:
         faults.append(f"not all messages were accepted: {result.accepted} of {messages}")
-    if not killed:
+    if not kill:
         faults.append("no node was ever killed")
-    print(f"repeated by swaks because of the kill: {senders.repeats}; delivered though swaks saw no 250: "
+    print(f"submissions repeated on another node: {senders.repeats}; delivered though the client saw no 250: "
           f"{result.unacknowledged}")
     if result.duplicates:
         print("delivery is at least once: a message is sent again if its node dies between the final dot and the "
               "commit of the reply")
     for fault in faults:
         print(f"FAULT {fault}")
+    if kill:
+        print(f"\n{kill.line}\n{kill.failover_line()}")
     print(result.line(), flush=True)
     return 1 if faults else 0
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="ops/dev demo", description=__doc__,
+    parser = argparse.ArgumentParser(prog=os.environ.get("HOLDFAST_DEMO_COMMAND", "ops/dev demo"), description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--messages", type=int, default=240)
     parser.add_argument("--recipients", type=int, default=1000, help="of the mailing")
-    parser.add_argument("--parallel", type=int, default=6, help="swaks at the same time")
+    parser.add_argument("--parallel", type=int, default=6, help="clients at the same time")
     parser.add_argument("--deadline", type=float, default=180, metavar="SECONDS")
     parser.add_argument("--keep", action="store_true",
                         help="instead, run three nodes with sample mail until Ctrl-C, and print a link to the console")
     options = parser.parse_args()
+    os.environ["no_proxy"] = "*"  # All servers are on this machine.
     try:
         if options.keep:
             return demo_keep.run()
@@ -239,16 +251,17 @@ def main():
             node_options = harness.NodeOptions(routes=routes, policy_extra=demo_mailing.POLICY, steady_leaders=False)
             mailing = demo_mailing.DemoMailing(readers, options.recipients)
             with cluster_module.Cluster(3, node_options) as cluster:
+                print("Starting three nodes ...", flush=True)
                 cluster.start()
                 cluster.wait_spread()
-                senders, killed = run(options, cluster, sink, mailing)
-                mailed = killed and mailing.report(cluster.nodes[0])
+                senders, kill = run(options, cluster, sink, mailing)
+                mailed = kill and mailing.report(cluster.nodes[0])
                 if not mailed:
                     print("FAULT the mailing is incomplete")
                 stopped = [node.terminate() for node in cluster.nodes]
                 if any(stopped):
                     print(f"FAULT SIGTERM ended with {stopped}")
-                return judge(senders, killed, sink, options.messages) or int(any(stopped) or not mailed)
+                return judge(senders, kill, sink, options.messages) or int(any(stopped) or not mailed)
     except (cases.CaseFailed, FileNotFoundError, subprocess.TimeoutExpired) as error:
         print(f"demo: {error}", file=sys.stderr)
         return 1
