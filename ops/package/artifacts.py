@@ -1,8 +1,9 @@
-"""`ops/dev package`: the Debian packages holdfast and holdfast-sendmail, and a relocatable archive with its own
-libraries. Prints their paths.
+"""`ops/dev package`: the Debian packages holdfast and holdfast-sendmail, a relocatable archive with its own
+libraries, and their checksums in SHA256SUMS. Prints the paths of the packages and the archive.
 """
 
 import argparse
+import hashlib
 import pathlib
 import subprocess
 import sys
@@ -10,6 +11,13 @@ import sys
 import deb
 import install
 import relocatable
+
+
+def write_checksums(out: pathlib.Path) -> None:
+    """For `sha256sum --check`. Includes the files of earlier runs, such as one with another --only."""
+    files = sorted([*out.glob("holdfast*.deb"), *out.glob("holdfast-*.tar.gz")])
+    lines = [f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}\n" for file in files]
+    install.put(out / "SHA256SUMS", "".join(lines).encode())
 
 
 def main() -> int:
@@ -24,7 +32,8 @@ def main() -> int:
             print(*deb.build(options.programs, options.out), sep="\n", flush=True)
         if options.only != "deb":
             print(relocatable.build(options.programs, options.out))
-    except (OSError, subprocess.CalledProcessError) as error:
+        write_checksums(options.out)
+    except (OSError, ValueError, subprocess.CalledProcessError) as error:
         print(f"ops/dev package: {error}", file=sys.stderr)
         return 1
     return 0

@@ -10,7 +10,6 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 
 import install
 
@@ -30,11 +29,11 @@ def maintainer() -> str:
 
 def lay_out(programs: pathlib.Path, source: pathlib.Path) -> None:
     """What debhelper wants to find: the folder debian, and beside it what goes into the package."""
-    shutil.copytree(install.ROOT / "ops/package/debian", source / "debian")
+    shutil.copytree(install.ROOT / "ops/package/debian", source / "debian", copy_function=shutil.copy)
     for unit in install.units():
         shutil.copy(unit, source / f"debian/holdfast.{unit.name}")
-    # That of the commit, where somebody wants equal packages of equal programs.
-    date = email.utils.formatdate(int(os.environ.get("SOURCE_DATE_EPOCH", time.time())))
+    # debhelper gives this time to all newer files.
+    date = email.utils.formatdate(install.source_time())
     (source / "debian/changelog").write_text(
         CHANGELOG.format(version=install.version_of(programs), maintainer=maintainer(), date=date))
     install.install(programs, source / "installed/usr")

@@ -15,6 +15,7 @@ import re
 import shutil
 import subprocess
 import sys
+import time
 
 import command_tree
 import completion
@@ -64,6 +65,15 @@ def units() -> list[pathlib.Path]:
 def version_of(programs: pathlib.Path) -> str:
     return subprocess.run([find(programs, PROGRAMS["sbin/holdfastd"]), "--version"], check=True, capture_output=True,
                           text=True).stdout.strip()
+
+
+def source_time() -> int:
+    """The time of packaged files: SOURCE_DATE_EPOCH, or else that of the commit, or outside a clone the present."""
+    seconds = os.environ.get("SOURCE_DATE_EPOCH")
+    if not seconds and (ROOT / ".git").exists():
+        seconds = subprocess.check_output(["git", "log", "-1", "--no-show-signature", "--format=%ct"], cwd=ROOT,
+                                          text=True)
+    return int(seconds or time.time())
 
 
 def explain(programs: pathlib.Path) -> dict[str, str]:

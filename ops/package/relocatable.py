@@ -1,4 +1,4 @@
-"""The relocatable archive: the files of both Debian packages, and all libraries except glibc with their licences.
+"""The relocatable archive: the files of both Debian packages, the demo, all libraries but glibc, and their licences.
 
 The programs find the libraries by DT_RPATH, which unlike DT_RUNPATH also applies to indirect dependencies. A wrapper
 with LD_LIBRARY_PATH would pass the libraries on to ssh and systemctl. A bundled loader would become /proc/self/exe,
@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import tempfile
 
+import bundled_demo
 import install
 import libraries
 
@@ -44,7 +45,8 @@ def make_relocatable(programs: pathlib.Path, place: pathlib.Path) -> None:
         if not package:
             raise FileNotFoundError(f"{library} is not from a Debian package, so its licence is unknown")
         install.put(place / LIBRARIES / library.name, library.read_bytes())
-    add_licences({*needed.values(), *COMPILED_IN}, place / LICENCES)
+    bundled_demo.add(place)
+    add_licences({*needed.values(), *COMPILED_IN, *bundled_demo.PACKAGES}, place / LICENCES)
     for path in paths:
         # The loader ignores $ORIGIN without /proc, and when a set-user-ID or set-group-ID program runs sendmail.
         search = f"$ORIGIN/{posixpath.relpath(LIBRARIES, posixpath.dirname(path))}:{PREFIX / LIBRARIES}"
@@ -60,6 +62,7 @@ def build(programs: pathlib.Path, out: pathlib.Path) -> pathlib.Path:
         install.install(programs, place)
         make_relocatable(programs, place)
         subprocess.run(["tar", "--create", "--gzip", "--sort=name", "--owner=root:0", "--group=root:0",
-                        "--mode=go=rX", f"--file={archive}", name], cwd=folder, check=True)
+                        "--mode=go=rX", f"--mtime=@{install.source_time()}", f"--file={archive}", name],
+                       cwd=folder, check=True)
         out.mkdir(parents=True, exist_ok=True)
         return pathlib.Path(shutil.copy(place.with_name(archive), out))

@@ -1,4 +1,5 @@
-"""The relocatable archive relays mail on Debian 12 and 13 with only their essential packages.
+"""The relocatable archive relays mail on Debian 12 and 13 with only their essential packages. With python3, it
+also runs the demo there, without root.
 
 It needs root, and downloads both systems from this machine's apt sources, so only `ops/dev soak archive` runs it.
 """
@@ -11,6 +12,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 
 import base_system
 import cases
@@ -25,17 +27,17 @@ from installed_relay import PROGRAMS, SECONDS, must, relay, running, write_setti
 
 SUITES = {"bookworm": "12", "trixie": "13"}
 NOBODY = 65534
+AS_USER = ("setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "--no-new-privs")
 # The privileges that the unit gives.
-AS_SERVICE = ("setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "--no-new-privs",
-              "--inh-caps=+net_bind_service", "--ambient-caps=+net_bind_service")
+AS_SERVICE = (*AS_USER, "--inh-caps=+net_bind_service", "--ambient-caps=+net_bind_service")
 SOCKET = "run/holdfast-sendmail/socket"
 
 
 @contextlib.contextmanager
-def system(suite):
+def system(suite, packages):
     subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", ROOT], check=True)
     try:
-        subprocess.run(["tar", "-C", ROOT, "-xf", base_system.cached(suite, [])], check=True)
+        subprocess.run(["tar", "-C", ROOT, "-xf", base_system.cached(suite, packages)], check=True)
         subprocess.run(["mount", "--rbind", "/proc", ROOT / "proc"], check=True)
         for place in ("etc/holdfast", "var/lib/holdfast", "run/holdfast-sendmail", "usr/lib/ssl"):
             (ROOT / place).mkdir(exist_ok=True)
@@ -43,6 +45,13 @@ def system(suite):
         yield clean_tree.CleanTree()
     finally:
         subprocess.run(["umount", "--lazy", ROOT], check=True)
+
+
+def unpack(tree, archive):
+    shutil.copy(archive, ROOT / "root")
+    must(tree.run("tar", "-C", "/srv", "-xf", f"/root/{archive.name}"))
+    [prefix] = (f"/srv/{path.name}" for path in (ROOT / "srv").iterdir())
+    return prefix
 
 
 def sendmail_works(tree, prefix, sink):
@@ -67,12 +76,10 @@ def it_relays(suite, archive):
     folder = archive.parent
     certificate, key = certs.self_signed(folder)
     options = sink_module.SinkOptions(tls=certs.server_context(certificate, key))
-    with system(suite) as tree, sink_module.Sink(options) as sink:
+    with system(suite, []) as tree, sink_module.Sink(options) as sink:
         release = (ROOT / "etc/debian_version").read_text().strip()
         expect(release.startswith(SUITES[suite]), f"this is Debian {release}")
-        shutil.copy(archive, ROOT / "root")
-        must(tree.run("tar", "-C", "/srv", "-xf", f"/root/{archive.name}"))
-        [prefix] = (f"/srv/{path.name}" for path in (ROOT / "srv").iterdir())
+        prefix = unpack(tree, archive)
         write_settings(ROOT / "etc/holdfast", sink.port, "/var/lib/holdfast", "/etc/holdfast/policy.textproto")
         # The bundled OpenSSL must use the host's CA certificates.
         shutil.copy(certificate, ROOT / "usr/lib/ssl/cert.pem")
@@ -93,6 +100,15 @@ def it_relays(suite, archive):
         return f"Debian {release}; the archive has {archive.stat().st_size / 1e6:.0f} MB"
 
 
+def it_runs_the_demo(suite, archive):
+    with system(suite, ["python3"]) as tree:
+        begin = time.monotonic()
+        said = must(tree.run(*AS_USER, f"{unpack(tree, archive)}/bin/holdfast-demo"))
+        seconds = time.monotonic() - begin
+        expect(said.endswith(", lost 0\n") and seconds < 60, f"after {seconds:.0f} s: {said}")
+        return f"{seconds:.0f} s with unpacking; {said.splitlines()[-1]}"
+
+
 def main():
     counter = cases.from_arguments(__doc__)
     if os.geteuid() != 0:
@@ -101,12 +117,14 @@ def main():
     if not netns.inside():
         for suite in SUITES:
             base_system.cached(suite, [])
+            base_system.cached(suite, ["python3"])
     netns.require()
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     with tempfile.TemporaryDirectory(prefix="holdfast-") as folder:
         archive = relocatable.build(PROGRAMS, pathlib.Path(folder))
         for suite, number in SUITES.items():
             counter.run(f"the archive relays mail on Debian {number}", it_relays, suite, archive)
+            counter.run(f"the archive runs the demo on Debian {number}", it_runs_the_demo, suite, archive)
     return counter.finish()
 
 

@@ -6,6 +6,7 @@ In namespaces of its own: port 25 is that of a loopback interface that nobody el
   ops/dev run tests/e2e/package/package.py [WORDS OF A CASE]
 """
 
+import io
 import json
 import os
 import pathlib
@@ -13,14 +14,15 @@ import re
 import signal
 import subprocess
 import sys
+import tarfile
 import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from unittest import mock
 
 import cases
 import clean_tree
-import deb
 import harness
 import install
 import libraries
@@ -33,6 +35,7 @@ from cases import expect, expect_equal, wait_until
 from clean_tree import ROOT as TREE
 from installed_relay import PROGRAMS, SECONDS, must, relay, running, write_settings
 
+SOURCE_TIME = 1_700_000_000
 # Notes what it is asked. Of that it only starts and restarts our service, as the unit says it.
 SYSTEMCTL = """\
 #!/bin/sh
@@ -69,11 +72,31 @@ class Installed:
         self.folder = folder
         os.environ["DEB_BUILD_OPTIONS"] = "noautodbgsym"
         os.environ["DPKG_DEB_COMPRESSOR_LEVEL"] = "1"
-        packages = {path.name.partition("_")[0]: path for path in deb.build(PROGRAMS, folder)}
+        paths = subprocess.check_output(
+            [sys.executable, harness.ROOT / "ops/package/artifacts.py", "--programs", PROGRAMS, "--out", folder],
+            text=True, env={**os.environ, "SOURCE_DATE_EPOCH": str(SOURCE_TIME)})
+        *debs, self.archive = map(pathlib.Path, paths.splitlines())
+        packages = {path.name.partition("_")[0]: path for path in debs}
         self.package, self.sendmail = packages["holdfast"], packages["holdfast-sendmail"]
         self.fields = clean_tree.read_stanzas("Status: install ok installed\n" + must(subprocess.run(
             ["dpkg-deb", "--field", self.package], capture_output=True, text=True, check=False)))["holdfast"]
         self.tree = clean_tree.CleanTree()
+
+    def checksums_and_times(self) -> None:
+        files = (self.package, self.sendmail, self.archive)
+        said = subprocess.check_output(["sha256sum", "--check", "SHA256SUMS"], cwd=self.folder, text=True)
+        expect_equal(set(said.splitlines()), {f"{file.name}: OK" for file in files}, "sha256sum")
+        for file in files:
+            unpack = ["zcat"] if file == self.archive else ["dpkg-deb", "--fsys-tarfile"]
+            with tarfile.open(fileobj=io.BytesIO(subprocess.check_output([*unpack, file]))) as members:
+                expect_equal({member.mtime for member in members}, {SOURCE_TIME}, f"the times in {file.name}")
+        clone = self.folder / "clone"
+        environment = {"PATH": "/usr/bin", "GIT_COMMITTER_DATE": f"{SOURCE_TIME} +0000"}
+        with mock.patch.dict(os.environ, environment, clear=True), mock.patch("install.ROOT", clone):
+            subprocess.run(["git", "init", "--quiet", clone], check=True)
+            subprocess.run(["git", "-c", "user.name=Test", "-c", "user.email=test@example.com", "commit", "--quiet",
+                            "--allow-empty", "--message=Test"], cwd=clone, check=True)
+            expect_equal(install.source_time(), SOURCE_TIME, "the time without SOURCE_DATE_EPOCH")
 
     def lintian_finds_nothing(self) -> None:
         run = subprocess.run(["lintian", "--allow-root", "--fail-on", "warning", "--tag-display-limit", "0",
@@ -261,18 +284,20 @@ def ops_dev_install_makes_one_too(folder: pathlib.Path) -> None:
     expect(manual.escape(install.version_of(PROGRAMS)) in page, f"the manual page of that version: {page[:200]}")
 
 
-def relocatable_files_are_complete(folder: pathlib.Path) -> None:
-    """Without packing them; clean_systems.py tests the archive itself."""
-    for path, program in install.PROGRAMS.items():
-        install.put(folder / "built" / path, (PROGRAMS / program).read_bytes(), 0o755)
-    relocatable.make_relocatable(PROGRAMS, folder / "built")
-    place = (folder / "built").rename(folder / "moved elsewhere")
+def archive_is_complete(installed: Installed) -> None:
+    """clean_systems.py tests it on other systems."""
+    place = installed.folder / "moved elsewhere"
+    place.mkdir()
+    subprocess.run(["tar", "-C", place, "--strip-components=1", "-xf", installed.archive], check=True)
     loaded = libraries.needed_by(place / path for path in (*install.PROGRAMS, *install.SENDMAIL))
     expect_equal({path.resolve() for path in loaded}, set(place.glob("lib/holdfast/*.so*")), "the loaded libraries")
     for path in install.PROGRAMS:
         must(subprocess.run([place / path, "--help"], capture_output=True, text=True, check=False))
     licences = place / relocatable.LICENCES
     expect(" jemalloc=" in (licences / "VERSIONS").read_text() and (licences / "libjemalloc2").exists(), "a licence")
+    said = must(subprocess.run([place / "bin/holdfast-demo", "--messages=40", "--recipients=50"], capture_output=True,
+                               text=True, check=False, cwd="/", env={"PATH": "/usr/bin"}))
+    expect(re.search(r"\nkill -9 of node 2.*\n.* moved again [\d.]+ s later.*\naccepted 40, .* lost 0\n$", said), said)
 
 
 def main() -> int:
@@ -281,14 +306,14 @@ def main() -> int:
     counter = cases.Cases(" ".join(sys.argv[1:]))
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
         counter.run("ops/dev install, and a relay beside the clone", ops_dev_install_makes_one_too, pathlib.Path(name))
-        counter.run("the relocatable files load their own libraries", relocatable_files_are_complete,
-                    pathlib.Path(name))
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
         try:
             installed = Installed(pathlib.Path(name))
         except (cases.CaseFailed, OSError, subprocess.CalledProcessError) as error:
             counter.fail("the package is built", str(error))
             return counter.finish()
+        counter.run("the archive loads its own libraries, and runs the demo", archive_is_complete, installed)
+        counter.run("all files have checksums, and the time of the sources", installed.checksums_and_times)
         for case in (installed.lintian_finds_nothing, installed.dpkg_installs_it,
                      installed.setup_leads_to_a_relayed_message,
                      installed.it_relays_and_an_upgrade_leaves_it_alone, installed.needrestart_leaves_it_alone,
