@@ -29,3 +29,7 @@ package_versions(name = "package_versions")
 load("//node/http/console:tools/user_cache.bzl", "user_cache")
 
 user_cache(name = "user_cache")
+
+load("//ops/bazel:cc_toolchain.bzl", "detect_cc_toolchain")
+
+detect_cc_toolchain(name = "local_config_cc")
