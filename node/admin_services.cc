@@ -41,7 +41,7 @@ constexpr size_t kQuestionsMax = 16;
 absl::Status AdminServices::BindHttp(const char* setting, const HttpListenerOptions& options,
                                      std::unique_ptr<HttpService> pages,
                                      const smtp::TlsSource* tls) {
-  // One thread for all listeners, so that the sources are never called concurrently.
+  // One thread for all listeners, so that only `overview_json` is called concurrently.
   auto server =
       std::make_unique<ApiServer>(options, clock_, std::vector{node_.io.executor(0)}, tls);
   HOLDFAST_RETURN_IF_ERROR(Annotate(server->Bind(), setting));
@@ -186,7 +186,7 @@ void AdminServices::AddMetrics() {
   status_->AddGauges(state_.registry);
   overview_->AddMetrics(state_.registry);
   node_.relay->queues().AddGauges(state_.registry);
-  AddClusterGauges(state_.registry, clock_, [this](admin::ClusterStatusResponse* status) {
+  AddClusterGauges(state_.registry, [this](admin::ClusterStatusResponse* status) {
     return node_.cluster->Status(status);
   });
   AddAttentionGauges(state_.registry,

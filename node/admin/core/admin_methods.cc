@@ -1,20 +1,12 @@
 #include "node/admin/core/admin_methods.h"
 
-#include <atomic>
-
 #include "base/check.h"
 #include "node/admin/core/admin_requests.h"
 #include "node/replication/control/feature_level.h"
+#include "node/replication/groups/answered_changes.h"
 #include "proto/access.pb.h"
 
 namespace holdfast::node {
-namespace {
-
-std::atomic<uint64_t> answered_changes{0};
-
-}  // namespace
-
-uint64_t AnsweredChanges() { return answered_changes.load(); }
 
 DeclaredMethods::DeclaredMethods(const std::string& service, const FeatureLevel* level)
     : service_(google::protobuf::DescriptorPool::generated_pool()->FindServiceByName(service)),

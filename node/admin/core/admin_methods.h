@@ -60,10 +60,6 @@ struct RpcTypes<grpc::Status (Service::*)(grpc::ServerContext*, In*, Out*)> {
   using Output = Out;
 };
 
-// How many calls that may change something this process has answered. A cache that was filled at a
-// lower count must not be served.
-uint64_t AnsweredChanges();
-
 // Applies the options of a service's methods.
 class DeclaredMethods {
  public:
@@ -72,7 +68,7 @@ class DeclaredMethods {
   // The call, or why it is refused. `reason` is null if the request has no such field.
   absl::StatusOr<AdminCall> Admit(const char* method, const grpc::ServerContext& context,
                                   const std::string* reason) const;
-  // Counts the call for AnsweredChanges(), and converts its result.
+  // Counts the call in `answered_changes`, and converts its result.
   grpc::Status Answer(const char* method, const absl::Status& status) const;
 
  private:

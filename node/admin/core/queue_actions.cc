@@ -337,12 +337,13 @@ absl::Status QueueHandlers::CarryOut(const AdminCall& call, QueueAction action,
                           proposed[i].Callback());
   }
   std::vector<raft::ProposeResult> results;
+  absl::Status unknown;
   for (size_t i = 0; i < commands.size(); ++i) {
     results.push_back(ResultWithin(proposed[i], call.deadline - parts_.clock.Now()));
-    WaitApplied(parts_.groups, parts_.clock, commands[i].front().group, results[i].index,
-                call.deadline);
+    if (!unknown.ok()) continue;
+    unknown = WaitApplied(parts_.groups, parts_.clock, commands[i].front().group, results[i].index,
+                          call.deadline);
   }
-  absl::Status unknown;
   for (size_t i = 0; i < commands.size(); ++i) {
     const absl::Status& status = results[i].status;
     if (status.ok()) {

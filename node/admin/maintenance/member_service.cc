@@ -7,6 +7,7 @@
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/maintenance/member_duty.h"
 #include "node/admin/maintenance/member_records.h"
+#include "node/admin/maintenance/peer_address_duty.h"
 #include "node/admin/services/domain_service.h"
 #include "node/common/member_settings.h"
 #include "node/common/peer_reach.h"
@@ -118,7 +119,10 @@ class MemberService final : public AdminMethods<admin::Members> {
       edits.push_back(EditWith(kServicesRecord, services));
       detail += ", new nodes";
     }
-    return parts_.record_store.Change(edits, NoteOf(call, detail.substr(2)), call.deadline);
+    HOLDFAST_RETURN_IF_ERROR(
+        parts_.record_store.Change(edits, NoteOf(call, detail.substr(2)), call.deadline));
+    AssignPeerAddresses(parts_);
+    return absl::OkStatus();
   }
 
   void CheckSpf(const std::string& domain, const ClusterIdentity& identity, smtp::DnsNotes& dns,

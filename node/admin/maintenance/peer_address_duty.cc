@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "base/log.h"
+#include "base/mutex.h"
 #include "node/admin/maintenance/member_records.h"
 #include "node/common/peer_reach.h"
 #include "node/config/small_file.h"
@@ -27,7 +28,7 @@ class PeerAddressDuty {
   }
 
   void Pass(const DutyPass&) {
-    Assign();
+    AssignPeerAddresses(parts_);
     std::map<std::string, std::string> substitutes;
     std::string text;
     for (const NodeId peer : parts_.peers.peers()) {
@@ -54,16 +55,6 @@ class PeerAddressDuty {
     bool is_substituted = false;
   };
 
-  void Assign() const {
-    const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
-    PeerBook::Addresses assigned;
-    for (const NodeId peer : parts_.peers.peers()) {
-      const admin::MemberSettings settings = StoredSettingsOf(*records, peer.value());
-      if (!settings.peer_address().empty()) assigned[peer] = settings.peer_address();
-    }
-    parts_.room.AssignAddresses(std::move(assigned));
-  }
-
   bool Answers(NodeId peer) const {
     const std::optional<HeardBeat> last = parts_.peers.beats().Of(peer);
     return last && !last->unanswered_since && !last->round_trips.empty() &&
@@ -88,6 +79,19 @@ class PeerAddressDuty {
 };
 
 }  // namespace
+
+void AssignPeerAddresses(const MaintenanceParts& parts) {
+  if (!parts.settings.cluster) return;
+  static Mutex mutex;  // Otherwise older records could be assigned after newer ones.
+  MutexLock lock(mutex);
+  const std::shared_ptr<const RecordSnapshot> records = parts.record_store.Current();
+  PeerBook::Addresses assigned;
+  for (const NodeId peer : parts.peers.peers()) {
+    const admin::MemberSettings settings = StoredSettingsOf(*records, peer.value());
+    if (!settings.peer_address().empty()) assigned[peer] = settings.peer_address();
+  }
+  parts.room.AssignAddresses(std::move(assigned));
+}
 
 void AddPeerAddressDuty(const MaintenanceParts& parts) {
   if (!parts.settings.cluster) return;

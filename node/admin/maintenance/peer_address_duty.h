@@ -10,4 +10,7 @@ namespace holdfast::node {
 
 void AddPeerAddressDuty(const MaintenanceParts& parts);
 
+// Assigns the stored addresses now, without waiting for the duty. Thread-safe.
+void AssignPeerAddresses(const MaintenanceParts& parts);
+
 }  // namespace holdfast::node

@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "base/log.h"
-#include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/overview/figure_copier.h"
 #include "node/admin/overview/series_query.h"
 #include "node/http/monitor/admin_json.h"
+#include "node/replication/groups/answered_changes.h"
 
 namespace holdfast::node {
 namespace {
@@ -21,10 +21,6 @@ constexpr absl::Duration kViewFor = absl::Seconds(1);
 // A view stays valid for this multiple of the time that it took to make, which bounds CPU use.
 constexpr int kViewForFactor = 20;
 constexpr absl::Duration kViewForMax = absl::Minutes(1);
-// The dashboard polls, so views are made in advance for this long after a request.
-constexpr absl::Duration kAsksAgainWithin = absl::Seconds(15);
-// An older view is not served.
-constexpr absl::Duration kTooOld = absl::Seconds(10);
 // The same for metrics, which are scraped continuously.
 constexpr absl::Duration kSamplesFor = absl::Seconds(10);
 constexpr int kSamplesForFactor = 50;
@@ -34,6 +30,8 @@ constexpr size_t kBusyMax = 50;
 constexpr absl::Duration kSaveInterval = absl::Minutes(1);
 // A node's counters must be read shortly before it restarts, even if nobody is watching.
 constexpr absl::Duration kTrafficInterval = absl::Seconds(1);
+// The dashboard gives up after 15 seconds.
+constexpr absl::Duration kJsonTimeout = absl::Seconds(10);
 constexpr absl::Duration kLookInterval = absl::Milliseconds(500);
 
 void Shorten(uint32_t destinations_max, admin::OverviewResponse* response) {
@@ -66,9 +64,8 @@ void OverviewCache::Stop() {
 }
 
 bool OverviewCache::IsDue(absl::Duration now) const {
-  if (wanted_ && view_changes_ < AnsweredChanges()) return true;
-  const bool is_old = view_ == nullptr || now - view_->taken >= view_for_;
-  return is_old && (wanted_ || now - asked_ < kAsksAgainWithin);
+  return wanted_ &&
+         (view_ == nullptr || now - view_->taken >= view_for_ || view_changes_ < answered_changes);
 }
 
 bool OverviewCache::SamplesAreDue(absl::Duration now) const {
@@ -78,7 +75,6 @@ bool OverviewCache::SamplesAreDue(absl::Duration now) const {
 OverviewCache::Due OverviewCache::Await(absl::Duration until) {
   MutexLock lock(mutex_);
   const absl::Duration now = clock_.SinceBoot();
-  if (now - asked_ < kAsksAgainWithin) until = now;
   if (now - scraped_ < kScrapesAgainWithin) until = std::min(until, sampled_ + samples_for_);
   const absl::Duration wait = std::max(until - now, kLookInterval);
   if (!stopping_ && !IsDue(now) && !SamplesAreDue(now)) {
@@ -108,7 +104,7 @@ void OverviewCache::Run() {
 
 void OverviewCache::Make(const Due& due) {
   const absl::Duration begun = clock_.SinceBoot();
-  const uint64_t changes = AnsweredChanges();
+  const uint64_t changes = answered_changes;
   const absl::StatusOr<QueueByDestination> queue = maker_.SummarizeQueue();
   std::shared_ptr<const QueueSamples> samples;
   if (due.samples && queue.ok()) {
@@ -162,16 +158,13 @@ std::shared_ptr<const OverviewCache::View> OverviewCache::MakeView(
   }
   view->response = *std::move(made);
   if (parts_.add_mailings) parts_.add_mailings(&view->response);
-  admin::OverviewResponse shown = view->response;
-  Shorten(kDestinationsDefault, &shown);
-  view->json = AdminJson(shown);
   return view;
 }
 
 absl::StatusOr<admin::OverviewResponse> OverviewCache::Look(uint32_t destinations_max,
                                                             absl::Duration timeout) {
   const absl::Duration asked = clock_.SinceBoot();
-  const uint64_t changes = AnsweredChanges();
+  const uint64_t changes = answered_changes;
   std::shared_ptr<const View> view;
   {
     MutexLock lock(mutex_);
@@ -183,7 +176,7 @@ absl::StatusOr<admin::OverviewResponse> OverviewCache::Look(uint32_t destination
       if (left <= absl::ZeroDuration()) break;
       changed_.WaitFor(mutex_, absl::ToChronoMilliseconds(left) + std::chrono::milliseconds(1));
     }
-    view = view_;
+    if (view_changes_ >= changes) view = view_;
   }
   if (view == nullptr || asked - view->taken > kViewForMax) {
     return absl::DeadlineExceededError("the node is busy or shutting down; try again");
@@ -203,23 +196,13 @@ absl::Status OverviewCache::Series(const admin::SeriesRequest& request,
   });
 }
 
-std::string OverviewCache::NothingYet() const {
+std::string OverviewCache::Json() {
+  if (const auto seen = Look(kDestinationsDefault, kJsonTimeout); seen.ok())
+    return AdminJson(*seen);
   admin::OverviewResponse response;
   SetTimestamp(clock_.Now(), response.mutable_at());
   response.set_headline("The queue is being read.");
   return AdminJson(response);
-}
-
-std::string OverviewCache::Json() {
-  const absl::Duration now = clock_.SinceBoot();
-  std::shared_ptr<const View> view;
-  {
-    MutexLock lock(mutex_);
-    asked_ = now;
-    if (IsDue(now)) changed_.NotifyAll();
-    if (view_ != nullptr && now - view_->taken <= std::max(view_for_ * 2, kTooOld)) view = view_;
-  }
-  return view == nullptr || view->json.empty() ? NothingYet() : view->json;
 }
 
 }  // namespace holdfast::node

@@ -4,8 +4,8 @@
 // also saves the node's traffic statistics, and runs their FigureCopier.
 //
 //   Look()   waits for a result that is at most a few seconds old     gRPC
-//   Json()   returns the last result without waiting                  HTTP
-//   metrics  the same, by destination and mailbox provider
+//   Json()   the same                                                 HTTP
+//   metrics  the last samples, by destination and mailbox provider
 //
 // Whatever it costs, Look() shows every change that this node has answered before the call.
 //
@@ -52,7 +52,7 @@ class OverviewCache {
   // `destinations_max`: 0 is kDestinationsDefault.
   absl::StatusOr<admin::OverviewResponse> Look(uint32_t destinations_max, absl::Duration timeout);
   absl::Status Series(const admin::SeriesRequest& request, admin::SeriesResponse* response) const;
-  // The response as JSON, of mood MOOD_UNSET until a recent one exists.
+  // Look() as JSON, of mood MOOD_UNSET if that fails.
   std::string Json();
   // The registry must not be read after this object is destroyed.
   void AddMetrics(MetricRegistry& registry);
@@ -65,7 +65,6 @@ class OverviewCache {
     absl::Duration taken;  // Clock::SinceBoot().
     absl::Status status;
     admin::OverviewResponse response;
-    std::string json;
   };
 
   void Run();
@@ -84,7 +83,6 @@ class OverviewCache {
   std::shared_ptr<const QueueSamples> Samples();
   bool SamplesAreDue(absl::Duration now) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool IsDue(absl::Duration now) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  std::string NothingYet() const;
 
   const Parts parts_;
   const Clock& clock_;
@@ -93,10 +91,8 @@ class OverviewCache {
   CondVar changed_;
   std::shared_ptr<const View> view_ ABSL_GUARDED_BY(mutex_);
   absl::Duration view_for_ ABSL_GUARDED_BY(mutex_);    // How long a view is valid.
-  uint64_t view_changes_ ABSL_GUARDED_BY(mutex_) = 0;  // AnsweredChanges() when it was begun.
+  uint64_t view_changes_ ABSL_GUARDED_BY(mutex_) = 0;  // `answered_changes` when it was begun.
   bool wanted_ ABSL_GUARDED_BY(mutex_) = false;        // A caller waits for a view.
-  // The last HTTP request.
-  absl::Duration asked_ ABSL_GUARDED_BY(mutex_) = -absl::InfiniteDuration();
   std::shared_ptr<const QueueSamples> samples_ ABSL_GUARDED_BY(mutex_);
   absl::Duration sampled_ ABSL_GUARDED_BY(mutex_) = -absl::InfiniteDuration();
   absl::Duration samples_for_ ABSL_GUARDED_BY(mutex_);

@@ -178,8 +178,9 @@ std::vector<LateGroup> MailingStore::CopyState(const queue::MailingStatus& statu
     std::vector<LateGroup> still;
     for (size_t i = 0; i < late.size(); ++i) {
       const raft::ProposeResult result = ResultWithin(proposed[i], deadline - parts_.clock.Now());
-      WaitApplied(parts_.groups, parts_.clock, late[i].group, result.index, deadline);
-      const absl::Status& verdict = result.status;
+      absl::Status verdict = result.status;
+      verdict.Update(
+          WaitApplied(parts_.groups, parts_.clock, late[i].group, result.index, deadline));
       const bool has_no_part = result.index != 0 && absl::IsNotFound(verdict);
       if (verdict.ok() || has_no_part) continue;
       still.push_back({late[i].group, std::string(Message(verdict))});

@@ -20,29 +20,46 @@ ApiResponse WithField(ApiResponse response, std::string name, std::string value)
   return response;
 }
 
+ApiResponse WithPageFields(ApiResponse response, const ApiRequest& request) {
+  if (request.path == "/overview.json")
+    response.headers.emplace_back("Cross-Origin-Resource-Policy", "same-origin");
+  response.headers.emplace_back("Server", "Holdfast");
+  const bool is_asset = response.status == 200 && request.path.starts_with("/assets/");
+  response.headers.emplace_back("Cache-Control",
+                                is_asset ? "max-age=31536000, immutable" : "no-store");
+  return response;
+}
+
 class ReadOnlyPages final : public HttpService {
  public:
-  using Get = std::function<ApiResponse(const HttpHead&, const ApiRequest&)>;
-  explicit ReadOnlyPages(Get get) : get_(std::move(get)) {}
+  using Get = std::function<std::optional<ApiResponse>(const HttpHead&, const ApiRequest&)>;
+  // If `get` returns nothing, `on_worker` answers.
+  explicit ReadOnlyPages(Get get, std::function<ApiResponse()> on_worker = nullptr)
+      : get_(std::move(get)) {
+    worker_route_.handler = [page = std::move(on_worker)](const ApiRequest& request) {
+      return WithPageFields(page(), request);
+    };
+  }
 
   std::optional<ApiResponse> Admit(const HttpHead& head, ApiRequest* request,
-                                   const ApiRoute**) const override {
-    ApiResponse response =
+                                   const ApiRoute** route) const override {
+    std::optional<ApiResponse> response =
         request->method == "GET"
             ? get_(head, *request)
             : WithField(TextPage(405, "only GET and HEAD are allowed\n"), "Allow", "GET, HEAD");
-    response.headers.emplace_back("Server", "Holdfast");
-    const bool is_asset = response.status == 200 && request->path.starts_with("/assets/");
-    response.headers.emplace_back("Cache-Control",
-                                  is_asset ? "max-age=31536000, immutable" : "no-store");
-    return response;
+    if (response) return WithPageFields(*std::move(response), *request);
+    if (head.body_bytes.value_or(0) > worker_route_.body_bytes_max)
+      return BodyTooLarge(worker_route_);
+    *route = &worker_route_;
+    return std::nullopt;
   }
 
  private:
   const Get get_;
+  ApiRoute worker_route_;
 };
 
-ApiResponse OverviewPage(const HttpSources& sources, const PageVisit& visit) {
+std::optional<ApiResponse> RefuseOverview(const HttpSources& sources, const PageVisit& visit) {
   PageAnswer answer;
   if (sources.may_view) {
     answer = sources.may_view(visit);
@@ -64,6 +81,10 @@ ApiResponse OverviewPage(const HttpSources& sources, const PageVisit& visit) {
     case PageAccess::kBroken:
       return TextPage(503, answer.text);
   }
+  return std::nullopt;
+}
+
+ApiResponse OverviewPage(const HttpSources& sources) {
   std::string json = sources.overview_json();
   if (!json.empty()) return ApiResponse::Json(200, std::move(json));
   const absl::Status ready = sources.ready();
@@ -90,23 +111,20 @@ ApiResponse FilePage(const ConsoleFile& file) {
   return response;
 }
 
-ApiResponse MonitorPage(const HttpSources& sources, const HttpHead& head,
-                        const ApiRequest& request) {
+std::optional<ApiResponse> MonitorPage(const HttpSources& sources, const HttpHead& head,
+                                       const ApiRequest& request) {
   const std::string& path = request.path;
   if (path == "/healthz") return TextPage(200, "ok\n");
   if (path == "/readyz") return ReadyPage(sources.ready(), /*caught_up=*/true);
   if (path == "/readyz/caught-up") return ReadyPage(sources.ready(), sources.caught_up());
   if (path == "/metrics" && sources.metrics_text) {
-    return {200, "text/plain; version=0.0.4; charset=utf-8", sources.metrics_text()};
+    return ApiResponse{200, "text/plain; version=0.0.4; charset=utf-8", sources.metrics_text()};
   }
   if (path == "/status.json" && sources.status_json) {
     return ApiResponse::Json(200, sources.status_json());
   }
   if (!sources.overview_json) return TextPage(404, "not found; try /healthz or /readyz\n");
-  if (path == "/overview.json") {
-    return WithField(OverviewPage(sources, VisitOf(head, request)), "Cross-Origin-Resource-Policy",
-                     "same-origin");
-  }
+  if (path == "/overview.json") return RefuseOverview(sources, VisitOf(head, request));
   for (const ConsoleFile& file : sources.files) {
     if (path == format("/{}", file.path == "index.html" ? "" : file.path)) return FilePage(file);
   }
@@ -130,7 +148,9 @@ std::string ChallengeTokenOf(std::string_view path) {
 }  // namespace
 
 std::unique_ptr<HttpService> MakeMonitorPages(HttpSources sources) {
-  return std::make_unique<ReadOnlyPages>(std::bind_front(MonitorPage, std::move(sources)));
+  auto overview = std::bind_front(OverviewPage, sources);
+  return std::make_unique<ReadOnlyPages>(std::bind_front(MonitorPage, std::move(sources)),
+                                         std::move(overview));
 }
 
 std::unique_ptr<HttpService> MakeChallengePages(std::function<bool()> has_started,
@@ -151,7 +171,7 @@ HttpListenerOptions MonitorListenerOptions(const SocketAddress& address,
   options.address = address;
   options.connections_max = admin.http_connections_max;
   options.idle_timeout = admin.http_timeout;
-  options.threads = 0;
+  options.threads = 1;
   options.evicts_idlest = true;
   options.syntax = HttpSyntax::kLenient;
   return options;

@@ -6,8 +6,8 @@
 //   /status.json    admin.StatusResponse         /healthz  200 while the process works
 //   /metrics        Prometheus text              /readyz   200 while mail is accepted, or 503 + why
 //
-// Threads:  requests are answered on the server's io threads, and never wait for a worker. The
-//           sources must not block, so they answer from something published.
+// Threads:  `overview_json` runs on the server's worker, and may block. The other sources run on
+//           its io threads and must not block, so a health check never waits for the worker.
 // Lifetime: what the sources refer to outlives ApiServer::Stop().
 #pragma once
 

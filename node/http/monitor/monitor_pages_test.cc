@@ -159,6 +159,14 @@ TEST_F(MonitorPagesTest, ServesThePageWithAllThatItNeeds) {
   EXPECT_NE(missing.find("Cache-Control: no-store"), std::string::npos);
 }
 
+TEST_F(MonitorPagesTest, AHealthCheckIsAnsweredWhileTheOverviewWaits) {
+  HttpSources sources;
+  sources.ready = [] { return absl::OkStatus(); };
+  sources.overview_json = [this] { return BodyOf(Ask("GET /healthz HTTP/1.1\r\nHost: x\r\n")); };
+  Serve(MakeMonitorPages(sources), {});
+  EXPECT_EQ(BodyOf(Ask("GET /overview.json HTTP/1.1\r\nHost: localhost\r\n")), "ok\n");
+}
+
 TEST_F(MonitorPagesTest, FiguresOfTheFirstScreenAreForThisMachine) {
   Start();
   const std::string overview = "GET /overview.json HTTP/1.1\r\n";

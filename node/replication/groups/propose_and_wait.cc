@@ -9,7 +9,8 @@
 namespace holdfast::node {
 namespace {
 
-constexpr absl::Duration kOwnRowsWaitMax = absl::Seconds(2);
+// Less than the CLI's default timeout, so that the operator sees the reason.
+constexpr absl::Duration kOwnRowsWaitMax = absl::Seconds(20);
 constexpr std::chrono::milliseconds kLookInterval(2);
 
 }  // namespace
@@ -20,7 +21,7 @@ raft::ProposeResult ProposeAndWait(Groups& groups, const Clock& clock, GroupId g
   const Awaited<raft::ProposeResult> proposed;
   groups.Propose(group, std::move(command), std::move(bodies), proposed.Callback());
   raft::ProposeResult result = ResultWithin(proposed, deadline - clock.Now());
-  WaitApplied(groups, clock, group, result.index, deadline);
+  result.status.Update(WaitApplied(groups, clock, group, result.index, deadline));
   return result;
 }
 
@@ -30,12 +31,17 @@ raft::ProposeResult ResultWithin(const Awaited<raft::ProposeResult>& proposed,
       raft::ProposeResult{absl::DeadlineExceededError("no answer before the call's deadline")});
 }
 
-void WaitApplied(const Groups& groups, const Clock& clock, GroupId group, raft::LogIndex index,
-                 absl::Time deadline) {
+absl::Status WaitApplied(const Groups& groups, const Clock& clock, GroupId group,
+                         raft::LogIndex index, absl::Time deadline) {
   const absl::Time until = std::min(deadline, clock.Now() + kOwnRowsWaitMax);
-  while (clock.Now() < until) {
+  while (true) {
     const std::optional<raft::GroupStatus> status = groups.Status(group);
-    if (!status || status->applied >= index) return;
+    if (!status || status->applied >= index) return absl::OkStatus();
+    if (clock.Now() >= until) {
+      return absl::DeadlineExceededError(
+          "a change is committed, but this node is behind and does not show it yet; use another "
+          "node");
+    }
     std::this_thread::sleep_for(kLookInterval);
   }
 }

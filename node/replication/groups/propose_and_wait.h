@@ -13,7 +13,7 @@
 
 namespace holdfast::node {
 
-// Includes WaitApplied().
+// Includes WaitApplied(), whose error replaces an OK status; `index` is then not 0.
 raft::ProposeResult ProposeAndWait(Groups& groups, const Clock& clock, GroupId group,
                                    command::Command command, std::vector<raft::Body> bodies,
                                    absl::Time deadline);
@@ -22,9 +22,9 @@ raft::ProposeResult ProposeAndWait(Groups& groups, const Clock& clock, GroupId g
 raft::ProposeResult ResultWithin(const Awaited<raft::ProposeResult>& proposed,
                                  absl::Duration timeout);
 
-// Waits briefly until this node has applied `index`, so that the caller's next read sees the change
-// even if another node leads the group.
-void WaitApplied(const Groups& groups, const Clock& clock, GroupId group, raft::LogIndex index,
-                 absl::Time deadline);
+// Waits until this node has applied `index`, so that the caller's next read sees the change even if
+// another node leads the group. kDeadlineExceeded at the deadline, or after 20 seconds.
+absl::Status WaitApplied(const Groups& groups, const Clock& clock, GroupId group,
+                         raft::LogIndex index, absl::Time deadline);
 
 }  // namespace holdfast::node

@@ -166,7 +166,8 @@ raft::ProposeResult TableStore::ProposeWithRetries(command::ChangeTables change,
     raft::ProposeResult result = ResultWithin(proposed, until - parts.clock.SinceBoot());
     if (!IsWorthRetrying(result)) {
       if (is_visible) {
-        WaitApplied(parts.groups, parts.clock, kControlGroup, result.index, absl::InfiniteFuture());
+        result.status.Update(WaitApplied(parts.groups, parts.clock, kControlGroup, result.index,
+                                         absl::InfiniteFuture()));
       }
       return result;
     }

@@ -8,40 +8,11 @@
 #include <utility>
 #include <vector>
 
-#include "base/mutex.h"
 #include "node/common/cluster_health.h"
 #include "proto/admin.pb.h"
 
 namespace holdfast::node {
 namespace {
-
-// All metrics of one scrape come from one snapshot.
-constexpr absl::Duration kGaugeInterval = absl::Milliseconds(500);
-
-class Looker {
- public:
-  Looker(const Clock& clock, std::function<absl::Status(admin::ClusterStatusResponse*)> read)
-      : clock_(clock), read_(std::move(read)) {}
-
-  ClusterCounts Counts() {
-    MutexLock lock(mutex_);
-    const absl::Duration now = clock_.SinceBoot();
-    if (looked_ && now < *looked_ + kGaugeInterval) return counts_;
-    admin::ClusterStatusResponse status;
-    // A partial result is fine: only message counts may be missing.
-    (void)read_(&status);
-    counts_ = CountCluster(status);
-    looked_ = now;
-    return counts_;
-  }
-
- private:
-  const Clock& clock_;
-  const std::function<absl::Status(admin::ClusterStatusResponse*)> read_;
-  Mutex mutex_;
-  std::optional<absl::Duration> looked_ ABSL_GUARDED_BY(mutex_);
-  ClusterCounts counts_ ABSL_GUARDED_BY(mutex_);
-};
 
 // Nodes that are not yet a voter of any group.
 std::set<uint64_t> Learners(const admin::ClusterStatusResponse& status) {
@@ -98,15 +69,24 @@ ClusterCounts CountCluster(const admin::ClusterStatusResponse& status) {
   return counts;
 }
 
-void AddClusterGauges(MetricRegistry& registry, const Clock& clock,
+void AddClusterGauges(MetricRegistry& registry,
                       std::function<absl::Status(admin::ClusterStatusResponse*)> read) {
-  const auto looker = std::make_shared<Looker>(clock, std::move(read));
+  // The registry renders one scrape at a time, in the order of registration. So the first gauge
+  // takes the snapshot for all.
+  const auto counts = std::make_shared<ClusterCounts>();
+  registry.AddGaugeFunction("holdfast_nodes",
+                            "Voting nodes in the cluster. Take the maximum over the nodes.",
+                            [counts, read = std::move(read)] {
+                              admin::ClusterStatusResponse status;
+                              // A partial result is fine: only message counts may be missing.
+                              (void)read(&status);
+                              *counts = CountCluster(status);
+                              return static_cast<double>(counts->nodes);
+                            });
   const auto add = [&](std::string_view name, std::string_view help, uint32_t ClusterCounts::*of) {
     registry.AddGaugeFunction(name, help,
-                              [looker, of] { return static_cast<double>(looker->Counts().*of); });
+                              [counts, of] { return static_cast<double>(*counts.*of); });
   };
-  add("holdfast_nodes", "Voting nodes in the cluster. Take the maximum over the nodes.",
-      &ClusterCounts::nodes);
   add("holdfast_nodes_heard",
       "Voting nodes that this node can reach, including itself. Take the maximum over the nodes.",
       &ClusterCounts::heard);
@@ -130,10 +110,9 @@ void AddClusterGauges(MetricRegistry& registry, const Clock& clock,
       "Nodes whose committed log entries contradict this node's. Take the maximum over the nodes.",
       &ClusterCounts::diverged);
   const auto add_by_node = [&](std::string_view name, std::string_view help, auto of) {
-    registry.AddSeriesFunction(name, help, MetricKind::kGauge, [looker, of] {
-      const ClusterCounts counts = looker->Counts();
+    registry.AddSeriesFunction(name, help, MetricKind::kGauge, [counts, of] {
       std::vector<MetricSample> samples;
-      for (const auto& [node, value] : counts.*of) {
+      for (const auto& [node, value] : *counts.*of) {
         samples.push_back({{{"node", std::to_string(node)}}, static_cast<double>(value)});
       }
       return samples;

@@ -10,7 +10,6 @@
 #include <functional>
 #include <map>
 
-#include "base/clock.h"
 #include "base/status.h"
 #include "node/common/metrics.h"
 
@@ -44,7 +43,7 @@ struct ClusterCounts {
 
 ClusterCounts CountCluster(const admin::ClusterStatusResponse& status);
 
-void AddClusterGauges(MetricRegistry& registry, const Clock& clock,
+void AddClusterGauges(MetricRegistry& registry,
                       std::function<absl::Status(admin::ClusterStatusResponse*)> read);
 
 }  // namespace holdfast::node

@@ -78,9 +78,8 @@ TEST(ClusterGaugesTest, WhoLearnsIsNotMissed) {
 
 TEST(ClusterGaugesTest, OneLookForAllMetricsOfAScrape) {
   MetricRegistry registry;
-  const ManualClock clock(absl::UnixEpoch());
   int looks = 0;
-  AddClusterGauges(registry, clock, [&looks](admin::ClusterStatusResponse* status) {
+  AddClusterGauges(registry, [&looks](admin::ClusterStatusResponse* status) {
     ++looks;
     *status = StatusOf(3, 3);
     return absl::OkStatus();
@@ -89,6 +88,8 @@ TEST(ClusterGaugesTest, OneLookForAllMetricsOfAScrape) {
   EXPECT_NE(text.find("holdfast_nodes_heard 2\n"), std::string::npos) << text;
   EXPECT_NE(text.find("holdfast_peer_heard{node=\"3\"} 0\n"), std::string::npos) << text;
   EXPECT_EQ(looks, 1);
+  EXPECT_EQ(registry.Render(), text);
+  EXPECT_EQ(looks, 2);
 }
 
 }  // namespace
