@@ -1,5 +1,5 @@
 # `ops/dev setup` installs all dependencies; nothing is downloaded at build time. Bazel's built-in
-# WORKSPACE suffix would fetch the four repositories below, so each is declared here first.
+# WORKSPACE suffix would fetch the three repositories below, so each is declared here first.
 workspace(name = "holdfast")
 
 local_repository(
@@ -9,17 +9,35 @@ local_repository(
 
 local_repository(
     name = "rules_java",
-    path = "/usr/share/bazel/rules/java",
-)
-
-local_repository(
-    name = "rules_proto",
-    path = "/usr/share/bazel/rules/proto",
+    path = "ops/bazel/rules_java",
 )
 
 local_repository(
     name = "remote_coverage_tools",
     path = "ops/bazel/coverage_tools",
+)
+
+load("//ops/bazel:pkg_config.bzl", "pkg_config")
+
+pkg_config(
+    name = "pkg_config",
+    modules = {
+        "absl": ["absl_btree", "absl_flat_hash_map", "absl_statusor", "absl_strings", "absl_time"],
+        "curl": ["libcurl"],
+        "fmt": ["fmt"],
+        "grpc": ["grpc++"],
+        "gsasl": ["libgsasl"],
+        "idn2": ["libidn2"],
+        "jemalloc": ["jemalloc"],
+        "lz4": ["liblz4"],
+        "ncurses": ["ncursesw"],
+        "openssl": ["openssl"],
+        "protobuf": ["protobuf"],
+        "psl": ["libpsl"],
+        "rocksdb": ["rocksdb"],
+        "spdlog": ["spdlog"],
+        "unbound": ["libunbound"],
+    },
 )
 
 load("//ops/bazel/precompiled:package_versions.bzl", "package_versions")

@@ -8,7 +8,8 @@ PROGRAMS = [
 def holdfast_e2e_test(name, quick = False, heavy = False, soak = False, sanitized = False, script = None, args = [], data = [], programs = PROGRAMS, timeout = "long"):
     """A Python script that reports its cases with ops/lib/results/cases.py. Six such tests run at a time.
 
-    CI runs it if it is `quick` or `sanitized`, or if tests/gate.txt lists it.
+    CI runs it if it is `quick` or `sanitized`, or if tests/gate.txt lists it. Many such tests need root, so
+    patterns such as //... leave them out (tag `manual`).
 
     Args:
       name: NAME_test runs NAME.py of this package.
@@ -30,5 +31,5 @@ def holdfast_e2e_test(name, quick = False, heavy = False, soak = False, sanitize
         srcs = ["//ops/lib:run_python.sh"],
         args = [script or "%s/%s.py" % (native.package_name(), name[:-len("_test")])] + args,
         data = native.glob(["*.py"]) + programs + data + ["//tests/e2e/lib"],
-        tags = ["e2e", "local"] + [tag for tag, is_set in flags.items() if is_set],
+        tags = ["e2e", "local", "manual"] + [tag for tag, is_set in flags.items() if is_set],
     )

@@ -1,6 +1,6 @@
 """The `optimize` attribute of our C++ and Protobuf macros.
 
-| `optimize` | For                                                       | --config=opt | --config=release |
+| `optimize` | For                                                       | Default      | --config=release |
 | 2          | code that each message or row of a list passes through    | -O2          | -O2              |
 | 1          | code that each message touches briefly; simulations       | -O1          | -O1              |
 | 0          | startup, ticks, commands, optional features; tests        | -O0          | -O1              |

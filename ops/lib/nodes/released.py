@@ -94,8 +94,12 @@ def _build(release: str, folder: pathlib.Path) -> None:
     print(f"== building release {release}: this takes up to half an hour, the first time only", flush=True)
     bazel = [os.environ.get("HOLDFAST_BAZEL", "bazel"), f"--output_base={folder}/base"]
     targets = RELEASES[release].targets
+    # This tree's setup: that of an earlier release may install Postfix and remove other packages.
+    for group in ("build", "released"):
+        subprocess.run([ROOT / "ops/dev", "setup", group], check=True)
+    jobs = int(subprocess.check_output([ROOT / "ops/container/compile-jobs"]))
     try:
-        subprocess.run([*bazel, "build", "--config=opt", *targets], cwd=source, check=True)
+        subprocess.run([*bazel, "build", "--config=opt", f"--jobs={jobs}", *targets], cwd=source, check=True)
         for target in targets:
             program = target.removeprefix("//").replace(":", "/")
             (folder / "programs" / program).parent.mkdir(parents=True, exist_ok=True)

@@ -23,7 +23,7 @@ FLAGS = ("--keep_going", "--curses=no", "--show_result=0", "--run_under=//ops/ba
 NOISE = re.compile(r"INFO: (?!From )|Loading:|Analyzing:|Starting local|\s+currently loading")
 
 
-def list_targets(expression: str = 'tests(//...) except attr(tags, "manual", //...)') -> list[Target]:
+def list_targets(expression: str = 'tests(//...) except attr(tags, "fuzz", //...)') -> list[Target]:
     query = subprocess.run([BAZEL, "query", "--noshow_progress", "--output=xml", expression], cwd=ROOT, check=True,
                            stdout=subprocess.PIPE, text=True)
     return [Target(rule.attrib["name"], frozenset(tag.attrib["value"] for tag in rule.findall("list[@name='tags']/*")),

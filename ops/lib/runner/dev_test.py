@@ -1,6 +1,10 @@
-"""What ops/dev does on each operating system. The package tools are stand-ins that print their arguments."""
+"""What ops/dev does on each operating system, in a copy of its files. Most package tools are stand-ins."""
 
+import os
 import pathlib
+import re
+import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -9,63 +13,154 @@ import cases
 import harness
 from cases import expect, expect_equal
 
-STAND_INS = {"apt-get": 'echo apt-get "$@"', "dpkg-query": "exit 1", "debconf-set-selections": "cat",
-             "bazel": 'echo bazel "$@"', "sudo": 'exec "$@"', "npm": "mkdir -p node_modules/.bin",
-             "node": "echo $0"}
+FILES = ("ops/dev", "ops/packages.txt", "ops/lib/setup/packages.sh", "ops/lib/setup/progress.sh",
+         "ops/container/compile-jobs", "node/http/console/package.json", "node/http/console/package-lock.json")
+DEBIAN = 'ID=debian\nVERSION_ID="12"'
+UBUNTU = 'ID=ubuntu\nID_LIKE=debian\nPRETTY_NAME="Ubuntu 24.04"'
+FEDORA = 'ID=fedora\nPRETTY_NAME="Fedora"'
+APT_GET = 'echo apt-get "$@"'
 
 
-def dev(os_release, *arguments, **stand_ins):
+def offers_all_but(pattern):
+    return f'for name; do case $name in {pattern}) ;; *) printf "%s:\\n  Candidate: 1\\n" $name ;; esac; done'
+
+
+def fails_once(verbs, error):
+    return f'case $1 in {verbs}) if mkdir ~/$1 2>&-; then echo "E: {error}" >&2; exit 100; fi ;; esac; {APT_GET}'
+
+
+STAND_INS = {"apt_get": APT_GET, "apt_cache": offers_all_but("none"), "dpkg_query": "",
+             "dpkg": 'echo dpkg "$@"; mkdir -p tree', "bazel": 'echo bazel "$@"', "sudo": 'exec "$@"', "sleep": "",
+             "npm": "mkdir -p node_modules/.bin", "node": "echo $0", "python": 'echo python "$@"'}
+
+
+def dev(os_release, *arguments, terminal=False, environment=None, **stand_ins):
     """The exit code and the output. None: the system has no os-release file."""
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
+        for path in FILES:
+            (folder / "tree" / path).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(harness.ROOT / path, folder / "tree" / path)
         for program, script in (STAND_INS | stand_ins).items():
-            (folder / program).write_text(f"#!/bin/sh\n{script}\n")
-            (folder / program).chmod(0o755)
+            path = folder / ("tree/ops/lib/run_python.sh" if program == "python" else program.replace("_", "-"))
+            path.write_text(f"#!/bin/sh\n{script}\n")
+            path.chmod(0o755)
         if os_release:
             (folder / "os-release").write_text(os_release)
-        run = subprocess.run([harness.ROOT / "ops/dev", *arguments], capture_output=True, text=True, check=False,
-                             env={"PATH": f"{name}:/usr/bin:/bin", "HOME": name,
-                                  "HOLDFAST_OS_RELEASE": f"{name}/os-release"})
-    return run.returncode, run.stdout + run.stderr
+        command = [f"{name}/tree/ops/dev", *arguments]
+        run = subprocess.run(["script", "-qec", shlex.join(command), os.devnull] if terminal else command,
+                             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False,
+                             env={"PATH": f"{name}:/usr/bin:/bin", "HOME": name, "TERM": "xterm",
+                                  "HOLDFAST_OS_RELEASE": f"{name}/os-release", **(environment or {})})
+    # Without what a terminal erases.
+    return run.returncode, re.sub(r".*\r\x1b\[K|\r", "", run.stdout.decode())
 
 
-def other_systems_are_refused():
-    for os_release, name in (('ID=ubuntu\nVERSION_ID="24.04"\nPRETTY_NAME="Ubuntu 24.04"', "Ubuntu 24.04"),
-                             ('ID=debian\nVERSION_ID="11"\nPRETTY_NAME="Debian 11"', "Debian 11"),
-                             ('ID=debian\nPRETTY_NAME="Debian sid"', "Debian sid"),
-                             ('ID=other\nVERSION_ID=13\nPRETTY_NAME="Other"', "Other"), (None, "Linux")):
-        for command in ("demo", "test", "package"):
-            code, said = dev(os_release, command)
-            expect(code == 2 and f"is {name}." in said and "Dockerfile" in said and "apt-get" not in said, said)
-        expect_equal(dev(os_release, "help")[0], 0, "exit code of help")
+def other_systems_are_told_what_is_missing():
+    for os_release, name in ((FEDORA, "Fedora"), (None, "Linux")):
+        code, said = dev(os_release, "demo", pkg_config='[ "$3" != rocksdb ]', environment={"HOLDFAST_BAZEL": "none"})
+        expect(code == 2 and f"({name})" in said and "Dockerfile" in said and "apt-get" not in said, said)
+        expect_equal(re.findall(r"^  the (\w+ \w+)", said, re.M), ["program bazel", "library rocksdb"], "missing")
+    code, said = dev(FEDORA, "demo")
+    expect(code == 0 and "bazel build" in said and "apt-get" not in said, said)
 
 
-def each_release_gets_its_packages():
-    for release, wanted, other in ((12, "1.81", "1.83"), (13, "1.83", "1.81")):
-        code, said = dev(f'ID=debian\nVERSION_ID="{release}"', "setup", "build")
-        expect(code == 0 and f" libboost{wanted}-dev " in said and " lld " in said and other not in said, said)
+def apt_decides_among_alternatives():
+    for system, lacking, wanted in ((DEBIAN, "*1.83*", "1.81"), (UBUNTU, "*1.81*", "1.83"), (DEBIAN, "none", "1.83")):
+        code, said = dev(system, "setup", "build", apt_cache=offers_all_but(lacking))
+        expect(code == 0 and re.findall(r"libboost\D*([\d.]+)", said) == [wanted] * 3, said)
+    code, said = dev(UBUNTU, "demo", apt_cache=offers_all_but("clang-19|lld-19"))
+    expect(code == 2 and "clang-19, which" in said and "lld-19, which" in said and "apt-get install" not in said, said)
 
 
-def without_the_registry():
-    debian = 'ID=debian\nVERSION_ID="12"'
-    code, said = dev(debian, "build")
+def postfix_is_only_unpacked():
+    code, said = dev(DEBIAN, "test")
+    expect(code == 0 and re.search("apt-get download.* postfix ", said), said)
+    [install] = re.findall("apt-get install.*", said)
+    expect("--no-remove" in install and "postfix" not in install, install)
+    for group in ("unpack", "quick-unpack", "unknown"):
+        expect_equal(dev(DEBIAN, "setup", group)[0], 2, f"exit code of setup {group}")
+
+
+def no_group_depends_on_a_mail_server(servers):
+    """The real apt plans the installation of all groups on a system without packages."""
+    groups = set(re.findall(r"^[^#\s]+ +(\S+)", (harness.ROOT / "ops/packages.txt").read_text(), re.M))
+    script = """. ops/lib/setup/packages.sh
+        apt-get install --simulate --no-install-recommends -o Dir::State::status=/dev/null \
+            $(choose_packages $(for group; do packages $group; done) | grep -v '^!')"""
+    plan = subprocess.check_output(["bash", "-c", script, "bash", *sorted(groups - {"unpack", "quick-unpack"})],
+                                   cwd=harness.ROOT, text=True)
+    planned = set(re.findall(r"^Inst (\S+)", plan, re.M))
+    expect("mutt" in planned, plan)
+    expect_equal(planned & servers, set(), "mail servers")
+
+
+def locks_are_waited_for():
+    code, said = dev(DEBIAN, "build", apt_get=fails_once("update|install", "Could not get lock /lock"))
+    expect(code == 0 and re.search("waiting.*apt-get update.*waiting.*apt-get install", said, re.S), said)
+    code, said = dev(DEBIAN, "build", apt_get=fails_once("install", "Failed to fetch"))
+    expect(code == 1 and "Failed to fetch" in said and "bazel build" not in said, said)
+
+
+def an_interrupted_installation_is_completed():
+    code, said = dev(DEBIAN, "build", apt_get=fails_once("install", "dpkg was interrupted"))
+    expect(code == 0 and re.search("--configure -a.*--fix-broken.*clang-19.*bazel build", said, re.S), said)
+
+
+def a_terminal_shows_progress():
+    code, said = dev(DEBIAN, "demo", terminal=True, bazel="seq 500", python="grep -cx '[0-9]*' ~/tree/build/*.log")
+    expect(code == 0 and said.count("\n") < 10 and "build/dev-demo.log" in said and said.endswith("\n500\n"), said)
+    code, said = dev(DEBIAN, "demo", terminal=True, bazel="seq 500; exit 3")
+    expect(code == 3 and said.count("\n") < 40 and said.endswith("499\n500\n"), said)
+    code, said = dev(DEBIAN, "demo", terminal=True, apt_get="exit 100")
+    expect(code == 1 and "building" not in said, said)
+    code, said = dev(DEBIAN, "test", terminal=True, python="seq 500; echo 'step   CPU s'; echo 1 passed, 0 failed")
+    expect(code == 0 and said.count("\n") < 10 and said.endswith("1 passed, 0 failed\n"), said)
+
+
+def a_prebuilt_demo_needs_no_setup():
+    code, said = dev(DEBIAN, "demo", "--keep", environment={"HOLDFAST_BIN": "programs"})
+    expect(code == 0 and re.fullmatch(r"python \S+/demo.py --keep\n", said), said)
+
+
+def little_memory_means_one_job():
+    awk = 'case $2 in /proc/meminfo) echo MemAvailable: 4194304 | /usr/bin/awk "$1" ;; *) /usr/bin/awk "$@" ;; esac'
+    _, said = dev(DEBIAN, "build", awk=awk, nproc="echo 8", bazel="cat build/jobs.bazelrc")
+    expect(said.endswith("build --jobs=1\n"), said)
+
+
+def without_the_registry_only_a_build_goes_on():
+    code, said = dev(DEBIAN, "build")
     expect(code == 0 and "bazel build" in said and "unavailable" not in said, said)
     for npm in ("exit 1", "exit 0"):
-        code, said = dev(debian, "build", npm=npm)
+        code, said = dev(DEBIAN, "build", npm=npm)
         expect(code == 0 and "without the web console" in said and "--define console=unavailable" in said, said)
-    for command in ("test", "package", "image"):
-        code, said = dev(debian, command, npm="exit 1")
+    for command in ("test", "package"):
+        code, said = dev(DEBIAN, command, npm="exit 1")
         expect(code == 1 and "npm registry" in said and "bazel build" not in said, said)
 
 
 def what_ships_is_optimized():
-    for command in (["build", "--release"], ["install"], ["package"], ["image"]):
-        _, said = dev('ID=debian\nVERSION_ID="12"', *command, bazel='echo bazel "$@"; exit 1')
+    for command in (["build", "--release"], ["install"], ["package"]):
+        _, said = dev(DEBIAN, *command)
         expect("bazel build --config=release" in said, said)
 
 
+def main():
+    counter = cases.from_arguments(__doc__)
+    for case in (other_systems_are_told_what_is_missing, apt_decides_among_alternatives, postfix_is_only_unpacked,
+                 locks_are_waited_for, an_interrupted_installation_is_completed, a_terminal_shows_progress,
+                 a_prebuilt_demo_needs_no_setup, little_memory_means_one_job,
+                 without_the_registry_only_a_build_goes_on, what_ships_is_optimized):
+        counter.run(case.__name__.replace("_", " "), case)
+    providers = subprocess.getoutput("LC_ALL=C apt-cache showpkg mail-transport-agent").partition("Reverse Provides")[2]
+    servers = set(re.findall(r"^\w\S+", providers, re.M))
+    if {"postfix", "exim4-daemon-light"} <= servers:
+        counter.run("no group depends on a mail server", no_group_depends_on_a_mail_server, servers)
+    else:
+        counter.skip("no group depends on a mail server", "apt has no package lists")
+    return counter.finish()
+
+
 if __name__ == "__main__":
-    sys.exit(cases.main(__doc__, [("other systems are refused at once", other_systems_are_refused),
-                                  ("without the npm registry, only a build goes on", without_the_registry),
-                                  ("what ships is optimized", what_ships_is_optimized),
-                                  ("each release gets its packages", each_release_gets_its_packages)]))
+    sys.exit(main())

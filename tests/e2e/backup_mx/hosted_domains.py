@@ -11,6 +11,7 @@ import cases
 import emails
 import harness
 import hosted_world
+import postfix
 import proxy
 import tools
 from cases import expect, expect_equal, wait_until
@@ -174,14 +175,18 @@ def main():
     options = parser.parse_args()
     counter = cases.Cases(options.only)
     brief = 'domain_profiles { name: "brief" expiry: "1s" }'
+    no_postfix = postfix.available()  # Then the sink is the primary.
     with proxy.Network() as network, \
-            hosted_world.World(nodes=3, policy=brief, via=network.via) as world:
+            hosted_world.World(nodes=3, policy=brief, via=network.via, postfix_primary=not no_postfix) as world:
         world.load_recipients(USERS)
         counter.run("the recipient list decides on every node", the_list_decides, world)
         counter.run("conflicts with the policy are refused", conflicts_are_refused, world)
         counter.run("queued mail follows a new primary", queued_mail_follows_the_primary, world)
         counter.run("the profile sets the expiry", the_profile_sets_the_expiry, world)
-        counter.run("aliases change only the envelope", aliases_change_only_the_envelope, world)
+        if no_postfix:
+            counter.skip("aliases change only the envelope", no_postfix)
+        else:
+            counter.run("aliases change only the envelope", aliases_change_only_the_envelope, world)
         counter.run("a node behind the control log answers 451", a_node_that_is_behind_defers, world, network)
         counter.run("kill -9 during a load leaves whole lists", a_killed_load_leaves_whole_lists, world,
                     options.addresses)
