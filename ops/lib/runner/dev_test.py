@@ -86,11 +86,12 @@ def no_group_depends_on_a_mail_server(servers):
     """The real apt plans the installation of all groups on a system without packages."""
     groups = set(re.findall(r"^[^#\s]+ +(\S+)", (harness.ROOT / "ops/packages.txt").read_text(), re.M))
     script = """. ops/lib/setup/packages.sh
-        apt-get install --simulate --no-install-recommends -o Dir::State::status=/dev/null \
+        apt-get install --print-uris --no-install-recommends -o Dir::State::status=/dev/null \
+            -o Dir::Cache::archives=/nonexistent \
             $(choose_packages $(for group; do packages $group; done) | grep -v '^!')"""
     plan = subprocess.check_output(["bash", "-c", script, "bash", *sorted(groups - {"unpack", "quick-unpack"})],
                                    cwd=harness.ROOT, text=True)
-    planned = set(re.findall(r"^Inst (\S+)", plan, re.M))
+    planned = set(re.findall(r"^'\S+ ([^_]+)_", plan, re.M))
     expect("mutt" in planned, plan)
     expect_equal(planned & servers, set(), "mail servers")
 
