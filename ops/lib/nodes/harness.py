@@ -23,7 +23,7 @@ import cases
 
 ROOT = pathlib.Path(__file__).absolute().parents[3]
 READY_SECONDS = 60.0
-STOP_SECONDS = 30.0
+STOP_SECONDS = 30.0  # A guarantee: a graceful stop ends soon after NodeOptions.drain_deadline.
 NEWEST_LEVEL = 6  # The highest feature level of today's build, at which its new clusters begin.
 
 
@@ -222,7 +222,7 @@ class Node:
         self.process.send_signal(signal.SIGTERM)
         return self.process.wait(seconds)
 
-    def wait(self, seconds):
+    def wait(self, seconds=cases.HANG_SECONDS):
         return self.process.wait(seconds)
 
     def http(self, path):
@@ -260,7 +260,7 @@ class Node:
         counts = self.queue()
         return counts is not None and counts["messages"] == 0
 
-    def cli(self, *arguments, check=True, input_text=None, timeout=60):
+    def cli(self, *arguments, check=True, input_text=None, timeout=cases.HANG_SECONDS):
         """Runs `holdfast ARGUMENTS` against this node; returns the completed process."""
         run = subprocess.run([find_binary(self.client), "--socket", str(self.socket), *arguments],
                              capture_output=True, text=True, input=input_text, timeout=timeout, check=False)

@@ -129,7 +129,7 @@ def outage(world):
         seen = len(front.requests)
         world.acme("renew", SHARED)
         wait_until(lambda seen=seen: any(one[2] == 503 for one in front.requests[seen:]), 60, "a 503")
-        expect("503" in world.acme("status", "--wait", "60s", code=1), "the status does not name the failure")
+        expect("answered 503" in world.acme("status", "--wait", "60s", code=1), "the status lacks the failure")
         expect_equal(world.served(SHARED), before, "the certificate during the outage")
     front.fault = lambda _: None
     world.acme("renew", SHARED)

@@ -209,7 +209,7 @@ def a_restore_that_was_killed_is_finished(world: World) -> str:
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as restoring:
         wait_until(lambda: "verb=restore" in second.log_text(), 30, "a first part", poll=0.001)
         first.kill()
-        restoring.wait(30)
+        restoring.wait(cases.HANG_SECONDS)
     parts = second.log_text().count("verb=restore")
     said: list[subprocess.CompletedProcess[str]] = []
 

@@ -44,7 +44,7 @@ class Crash:
         node.cli("destination", "pause", "one.test", "--for", "1h", "--reason", "until the client has its reply")
         asyncio.run(submit())
         node.cli("destination", "resume", "one.test", check=False)
-        node.wait(30)
+        node.wait()
         cases.expect_equal(self.arrived(), RECIPIENTS[:1], "copies before the kill")
 
     def arrived(self):

@@ -122,7 +122,7 @@ def followed(world):
     """Leaders die three times while a program follows, each time at another node; its events are those of trace."""
     nodes = world.cluster.running()
     plain_mail.send(nodes[0], "first@big.test", "first")
-    before = set(all_mail(nodes[0]))
+    before = set(wait_until(lambda: all_mail(nodes[0]), SECONDS, "the first event"))
     consumer = Consumer(nodes[0])
     loads = cluster_world.Loads("follow", nodes)
     for place, node in enumerate(nodes):
@@ -154,7 +154,7 @@ def main():
             world = cluster_world.World(cluster, sink)
             counter.run("a message that has left is known on every node", left, world)
             counter.run("a node that was replaced answers as the others do", replaced, world)
-            counter.run("a consumer loses nothing when leaders die", followed, world)
+    counter.run("a consumer loses nothing when leaders die", cluster_world.on_own_cluster, followed)
     return counter.finish()
 
 

@@ -8,6 +8,7 @@ must belong to what these list as in doubt; what was past the dot must be on tha
 
 import asyncio
 import dataclasses
+import functools
 import json
 import os
 import re
@@ -192,7 +193,6 @@ def the_leader_is_paused(world):
     cases.wait_until(node.ready, 30, "ready after the pause")
     result = world.settle(loads.acknowledged(), prefix)
     line = check_dots(world, number, took, prefix)
-    world.heal()
     return f"{line}; {result.line()}"
 
 
@@ -274,12 +274,11 @@ def a_node_is_cut_off(world, network):
 def main():
     counter = cases.from_arguments(__doc__)
     sink_options = sink_module.SinkOptions(keep_content=False, defer_tries=1, late_seconds=LATE_SECONDS)
-    with proxy.Network() as network, cluster_world.started(
-            counter, sink_options, via=network.via, in_doubt_wait="2s",
-            connections_per_destination_max=CONNECTIONS_PER_DESTINATION_MAX) as world:
-        world.cluster.wait_spread()
-        counter.run("the leader is paused", the_leader_is_paused, world)
-        counter.run("a node is cut off", a_node_is_cut_off, world, network)
+    alone = functools.partial(cluster_world.on_own_cluster, sink_options=sink_options, in_doubt_wait="2s",
+                              connections_per_destination_max=CONNECTIONS_PER_DESTINATION_MAX)
+    counter.run("the leader is paused", alone, the_leader_is_paused)
+    with proxy.Network() as network:
+        counter.run("a node is cut off", lambda: alone(a_node_is_cut_off, network, via=network.via))
     return counter.finish()
 
 

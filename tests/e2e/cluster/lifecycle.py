@@ -80,7 +80,7 @@ def second_process_on_the_same_data_is_refused():
         other.write_text(text)
         kept, node.config = node.config, other
         node.spawn()
-        code = node.wait(20)
+        code = node.wait()
         node.config, node.process = kept, first
         expect(code in (1, 2), f"exit code of the second process: {code}")
         expect(str(node.data) in node.log_text(), f"the message names the directory:\n{node.log_tail(5)}")
@@ -94,7 +94,7 @@ def refused_start(change_config, must_say, code=2):
     with harness.Node(harness.NodeOptions(routes={"*": "[127.0.0.1]:9"})) as node:
         change_config(node)
         node.spawn()
-        expect_equal(node.wait(20), code, f"exit code; it said:\n{node.log_tail(5)}")
+        expect_equal(node.wait(), code, f"exit code; it said:\n{node.log_tail(5)}")
         for text in must_say:
             expect(text in node.log_text(), f"expected {text!r} in:\n{node.log_tail(5)}")
         expect(not node.data.exists(), "it made the data directory before it refused")
@@ -111,11 +111,11 @@ def replace_policy(text):
 def check_only():
     with harness.Node(harness.NodeOptions(routes={"*": "[127.0.0.1]:9"})) as node:
         node.spawn("--check")
-        expect_equal(node.wait(20), 0, f"exit code of a good file:\n{node.log_tail(5)}")
+        expect_equal(node.wait(), 0, f"exit code of a good file:\n{node.log_tail(5)}")
         expect(not node.data.exists(), "--check made the data directory")
         append_node("listeners { }\n")(node)
         node.spawn("--check")
-        expect_equal(node.wait(20), 2, "exit code of a bad file")
+        expect_equal(node.wait(), 2, "exit code of a bad file")
 
 
 def other_node_id_is_refused():
@@ -123,7 +123,7 @@ def other_node_id_is_refused():
         expect_equal(node.terminate(), 0, "exit code")
         node.config.write_text(node.config.read_text() + "node_id: 7\n")
         node.spawn()
-        code = node.wait(20)
+        code = node.wait()
         expect(code in (1, 2), f"exit code {code}:\n{node.log_tail(5)}")
 
 

@@ -95,7 +95,6 @@ def the_coordinator_dies(world):
     result = world.settle(loads.acknowledged(), prefix)
     peak = world.sink.take_connections_peak()
     cases.expect(max(peak, peak_dead) <= LIMIT_SEEN, f"{peak_dead}, later {peak} at once, {LIMIT} allowed")
-    world.heal()
     return f"node {number} coordinated; {peak_dead} at once, later {peak}, by {seen}; {result.line()}"
 
 
@@ -122,8 +121,8 @@ def main():
         world.cluster.wait_spread()
         counter.run("the limit holds", the_limit_holds, world)
         counter.run("one node may use most", one_node_may_use_most, world)
-        counter.run("the coordinator dies", the_coordinator_dies, world)
         counter.run("a rate holds", a_rate_holds, world)
+        counter.run("the coordinator dies", the_coordinator_dies, world)
     return counter.finish()
 
 

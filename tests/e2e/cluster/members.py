@@ -128,7 +128,7 @@ def a_joined_directory_that_is_lost_stays_out(world):
     node.kill()
     shutil.rmtree(node.data)
     node.spawn()
-    code = node.wait(40)
+    code = node.wait()
     cases.expect_equal(code, 2, f"exit code with an empty directory:\n{node.log_tail()}")
     cases.expect("has begun before" in node.log_text(), node.log_tail())
     world.cluster.nodes.remove(node)

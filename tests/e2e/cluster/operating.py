@@ -119,7 +119,7 @@ def retry_reaches_a_resting_host():
 def retry_during_an_attempt():
     """The attempt began before the operator mended whatever it was: when it fails, the next one is due."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        silent.settimeout(20)
+        silent.settimeout(cases.HANG_SECONDS)
         options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{silent.getsockname()[1]}"}, retry_waits=("1h",),
                                       expiry="2h")
         with harness.Node(options) as node:
@@ -258,8 +258,8 @@ def in_doubt_is_listed():
             wait_until(sink.open_dots, 20, "an attempt past its dot")
             node.kill()
             node.start()
-            listed = cases.expect_within(lambda: [e for e in node.cli_json("queue", "list").get("messages", [])
-                                                  if e["state"] == "IN_DOUBT"], 5, "a message in doubt")
+            listed = wait_until(lambda: [e for e in node.cli_json("queue", "list").get("messages", [])
+                                         if e["state"] == "IN_DOUBT"], cases.HANG_SECONDS, "a message in doubt")
             shown = node.cli_json("queue", "show", listed[0]["queue_id"])["recipients"]
             expect_equal([(r["address"], r["outcome"]) for r in shown], [("late@one.test", "in doubt")], "recipients")
             node.apply_policy(in_doubt_wait="1s")

@@ -39,7 +39,7 @@ def send_poison(node):
 def start_and_see_it_end(node, times):
     for _ in range(times):
         node.spawn()
-        node.wait(60)
+        node.wait()
 
 
 def poisoned_node(killer, sink):
@@ -55,7 +55,7 @@ def held_after_crashes_in_a_row():
     with sink_module.Sink(sink_module.SinkOptions(on_crash=killer)) as sink, poisoned_node(killer, sink) as node:
         plain_mail.send(node, "user@one.test", "before")
         send_poison(node)
-        node.wait(60)
+        node.wait()
         start_and_see_it_end(node, CRASHES - 1)
         expect_equal(killer.calls, CRASHES, "crashes")
         node.start()
@@ -77,7 +77,7 @@ def release_is_a_fresh_start():
     killer = Killer()
     with sink_module.Sink(sink_module.SinkOptions(on_crash=killer)) as sink, poisoned_node(killer, sink) as node:
         send_poison(node)
-        node.wait(60)
+        node.wait()
         start_and_see_it_end(node, CRASHES - 1)
         node.start()
         wait_until(lambda: (node.queue() or {}).get("held_messages") == 1, 30, lambda: f"held: {node.queue()}")
@@ -104,7 +104,7 @@ def innocent_bystanders_go_on():
             plain_mail.send(node, f"user{number}@one.test", name)
         # The crash may be quicker than the answer to the command.
         node.cli("policy", "apply", "--comment", "back", policy_to(node, sink.port), check=False)
-        node.wait(60)
+        node.wait()
         start_and_see_it_end(node, CRASHES - 1)
         node.start()
         wait_until(lambda: (node.queue() or {}).get("messages") == 1, 60, lambda: f"one left: {node.queue()}")

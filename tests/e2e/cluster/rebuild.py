@@ -153,11 +153,14 @@ def two_wiped_nodes_change_nothing(world):
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with cluster_world.started(counter, environment={"HOLDFAST_SUPERVISED": "1"}) as world:
-        for case in (a_young_store_without_its_log, a_wiped_disk, the_old_disk_returns_on_the_same_day, an_old_image,
-                     the_scrub_finds_a_damaged_table, a_clone_with_an_empty_disk_evicts_nobody,
-                     two_wiped_nodes_change_nothing):
-            counter.run(case.__name__.replace("_", " "), case, world)
+    # The cases of a tuple share a cluster, because each needs the rebuilds before it.
+    for story in ((a_young_store_without_its_log, an_old_image), (a_wiped_disk, the_old_disk_returns_on_the_same_day),
+                  (the_scrub_finds_a_damaged_table,), (a_clone_with_an_empty_disk_evicts_nobody,),
+                  (two_wiped_nodes_change_nothing,)):
+        with cluster_world.started(counter, environment={"HOLDFAST_SUPERVISED": "1"}) as world:
+            world.cluster.settle()
+            for case in story:
+                counter.run(case.__name__.replace("_", " "), case, world)
     return counter.finish()
 
 

@@ -9,6 +9,7 @@ cluster asks about each message, a node whose disk is slow, or that is paused, k
 
 import asyncio
 import contextlib
+import functools
 import signal
 import sys
 import time
@@ -84,20 +85,17 @@ def the_node_dies(world, recipient, delivered):
     else:
         cases.wait_until(lambda: queued(world, 2) == 1, 30, "the message on a follower", poll=0.01)
     world.node(1).kill()
-    try:
-        # A moment in which the others have not yet noticed is not covered (docs/design/accepting.md).
-        cases.expect_within(lambda: asks(world.node(2)), 5, "node 2 asks", poll=0.02)
-        before = suppressed(world)
-        ids = send(world.node(2), identity, recipient)
-        cases.expect_equal(suppressed(world) - before, 1, "replays suppressed")
-        offer.close()
-        # Not even a third time, for whoever asks is told the same until it is confirmed, and then it is new.
-        expect_copies(world, identity, 1)
-        alike = send(world.node(3), identity, recipient, times=2)
-        cases.expect_equal(len({*ids, *alike}), 3, "queue ids of a replay and two new messages")
-        expect_copies(world, identity, 3)
-    finally:
-        world.heal()
+    # A moment in which the others have not yet noticed is not covered (docs/design/accepting.md).
+    cases.expect_within(lambda: asks(world.node(2)), 5, "node 2 asks", poll=0.02)
+    before = suppressed(world)
+    ids = send(world.node(2), identity, recipient)
+    cases.expect_equal(suppressed(world) - before, 1, "replays suppressed")
+    offer.close()
+    # Not even a third time, for whoever asks is told the same until it is confirmed, and then it is new.
+    expect_copies(world, identity, 1)
+    alike = send(world.node(3), identity, recipient, times=2)
+    cases.expect_equal(len({*ids, *alike}), 3, "queue ids of a replay and two new messages")
+    expect_copies(world, identity, 3)
     return "answered with the first id by another node: 1 copy; 2 more that are confirmed: 3 copies"
 
 
@@ -110,14 +108,11 @@ def the_outcome_is_unknown(world, network):
     offer.close()
     cases.wait_until(lambda: copies(world, "unknown") == 1, 30, "the first copy, by another node")
     network.heal()
-    try:
-        before = suppressed(world)
-        cases.wait_until(lambda: asks(world.node(2)), 10, "node 2 asks")
-        send(world.node(2), "unknown", "user@one.test")
-        cases.expect_equal(suppressed(world) - before, 1, "replays suppressed")
-        expect_copies(world, "unknown", 1)
-    finally:
-        world.heal()
+    before = suppressed(world)
+    cases.wait_until(lambda: asks(world.node(2)), 10, "node 2 asks")
+    send(world.node(2), "unknown", "user@one.test")
+    cases.expect_equal(suppressed(world) - before, 1, "replays suppressed")
+    expect_copies(world, "unknown", 1)
     return f"{answer}: 1 copy"
 
 
@@ -201,24 +196,20 @@ def a_node_is_paused(world):
     cases.expect(not strange, f"neither accepted nor put off: {strange}")
     slowest = max(seconds for seconds, _ in answers)
     cases.expect(slowest < ANSWER_MAX, f"an answer took {slowest:.1f} s")
-    world.heal()
     return f"both others accepted after {took:.1f} s, then 20 more; the slowest answer took {slowest:.2f} s"
 
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with proxy.Network() as network, cluster_world.started(
-            counter, make=FaultyCluster, via=network.via, in_doubt_wait="2s", retry_waits=("4s",)) as world:
-        world.cluster.wait_spread()
-        counter.run("nobody asks while all is well", nobody_asks_while_all_is_well, world)
-        # Before a node was lost: a node that must ask, and hears no answer, would rightly store nothing.
-        counter.run("the outcome is unknown", the_outcome_is_unknown, world, network)
-        # Before a node is restarted, which is then without the library.
-        counter.run_long("a disk is slow while the cluster asks", a_disk_is_slow, world)
-        counter.run("a node is paused while the cluster asks", a_node_is_paused, world)
-        counter.run("the node dies, delivered", the_node_dies, world, "user@one.test", True)
-        counter.run("the node dies, queued", the_node_dies, world, "defer@one.test", False)
-        counter.run("the connection breaks", the_connection_breaks, world)
+    alone = functools.partial(cluster_world.on_own_cluster, make=FaultyCluster, in_doubt_wait="2s", retry_waits=("4s",))
+    counter.run("nobody asks while all is well", lambda: alone(nobody_asks_while_all_is_well, steady_leaders=True))
+    with proxy.Network() as network:
+        counter.run("the outcome is unknown", lambda: alone(the_outcome_is_unknown, network, via=network.via))
+    counter.run_long("a disk is slow while the cluster asks", alone, a_disk_is_slow)
+    counter.run("a node is paused while the cluster asks", alone, a_node_is_paused)
+    counter.run("the node dies, delivered", alone, the_node_dies, "user@one.test", True)
+    counter.run("the node dies, queued", alone, the_node_dies, "defer@one.test", False)
+    counter.run("the connection breaks", lambda: alone(the_connection_breaks, steady_leaders=True))
     return counter.finish()
 
 

@@ -140,7 +140,8 @@ def main():
         counter.run("every node counts each outcome", counts_each_outcome, world)
         counter.run("a crashed node copies what it has lost", survives_a_crash, world)
         counter.run("a new node has the same figures and warnings", survives_a_replacement, world)
-        counter.run("the queue is listed oldest first, with subjects", lists_the_oldest_first, world)
+    counter.run("the queue is listed oldest first, with subjects", lambda: cluster_world.on_own_cluster(
+        lists_the_oldest_first, policy_extra="keep_subjects: true", steady_leaders=True))
     return counter.finish()
 
 

@@ -6,6 +6,7 @@
 import argparse
 import asyncio
 import concurrent.futures
+import functools
 import os
 import pathlib
 import shutil
@@ -20,7 +21,7 @@ import harness
 import node_work
 import sink as sink_module
 import talk
-from cluster_world import Loads, World, mail_reply
+from cluster_world import Loads, World, mail_reply, on_own_cluster
 
 
 def ready_means_mail(cluster):
@@ -213,7 +214,7 @@ def a_lost_directory_does_not_return(world):
     kept = node.directory / "kept"
     shutil.move(node.data, kept)
     node.spawn()
-    code = node.wait(30)
+    code = node.wait()
     said = node.said()
     shutil.rmtree(node.data)
     shutil.move(kept, node.data)
@@ -240,15 +241,16 @@ def main():
             counter.run("any node accepts", any_node_accepts, world)
             counter.run("a node that leads nothing forwards", a_follower_forwards, world)
             counter.run("any node administers", any_node_administers, world)
-            for number in range(options.rounds):
-                counter.run(f"kill -9 of one node, round {number + 1}", one_dies, world, number % 3 + 1, f"kill{number}x")
-            counter.run("without a majority", without_a_majority, world)
-            counter.run("rolling restart", rolling_restart, world)
             counter.run("drain and return", drain_and_return, world)
             counter.run("a transfer to the leader keeps the group", a_transfer_to_the_leader_keeps_the_group, world)
-            counter.run("a lost directory does not return", a_lost_directory_does_not_return, world)
             if counter.failed:
                 cluster.print_logs()
+    alone = functools.partial(on_own_cluster, in_doubt_wait="2s")
+    for number in range(options.rounds):
+        counter.run(f"kill -9 of one node, round {number + 1}", alone, one_dies, number % 3 + 1, f"kill{number}x")
+    counter.run("without a majority", alone, without_a_majority)
+    counter.run("rolling restart", alone, rolling_restart)
+    counter.run("a lost directory does not return", alone, a_lost_directory_does_not_return)
     return counter.finish()
 
 

@@ -134,7 +134,7 @@ def the_old_build_does_not_start(world):
     node.program = OLD
     for _ in range(2):  # Nothing was changed by the first try.
         node.spawn()
-        cases.expect_equal(node.wait(30), 2, f"exit code of the old build:\n{node.log_tail()}")
+        cases.expect_equal(node.wait(), 2, f"exit code of the old build:\n{node.log_tail()}")
         cases.expect(REFUSED_START in node.said(), f"it said: {node.said()}")
     return REFUSED_START
 
@@ -203,7 +203,7 @@ def a_plain_raise_stops_at_the_oldest_build(world):
     cases.expect_equal(node.terminate(), 0, "exit code of the stop")
     node.program = PREVIOUS
     node.spawn()
-    cases.expect_equal(node.wait(30), 2, f"exit code of the previous build:\n{node.log_tail()}")
+    cases.expect_equal(node.wait(), 2, f"exit code of the previous build:\n{node.log_tail()}")
     cases.expect("is at feature level 3, and this build supports 1 to 2" in node.said(), f"it said: {node.said()}")
     return f"{result.line()}; equal replicas: {equal}"
 

@@ -50,7 +50,7 @@ def said_to(source: str, *more: str) -> str:
 
 def a_stranger_is_one(place: guide_site.Place) -> None:
     """And one of our own machines is known, too."""
-    said = wait_until(lambda: (text := said_to(STRANGER)) and "250" in text and text, guide_site.MAIL_SECONDS,
+    said = wait_until(lambda: (text := said_to(STRANGER)) and "<-  250" in text and text, guide_site.MAIL_SECONDS,
                       "HAProxy has found the node")
     expect("550 5.7.1" in said, said)
     expect("550 5." not in said_to(FRIEND), f"not known by its address:\n{place.said()[-1500:]}")

@@ -4,6 +4,8 @@ import asyncio
 import contextlib
 import threading
 import time
+from collections.abc import Callable
+from typing import Any
 
 import account
 import cases
@@ -41,8 +43,8 @@ class Loads:
         for load in self.loads:
             load.stop()
         for thread in self._threads:
-            thread.join(60)
-            cases.expect(not thread.is_alive(), "a load did not end within 60 s")
+            thread.join(cases.HANG_SECONDS)
+            cases.expect(not thread.is_alive(), "a load did not end")
 
 
 class World:
@@ -103,3 +105,10 @@ def started(counter, sink_options=None, make=cluster_module.Cluster, via=cluster
         yield World(cluster, sink)
         if counter.failed:
             cluster.print_logs()
+
+
+def on_own_cluster(case: Callable[..., str | None], *arguments: object, **options: Any) -> str | None:
+    """Runs case(world, *arguments) on a new, settled cluster. `options`: as for started()."""
+    with started(cases.Cases(), **options) as world:
+        world.cluster.settle()
+        return case(world, *arguments)

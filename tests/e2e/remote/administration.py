@@ -59,7 +59,8 @@ def is_denied(connection, module, method):
     request = getattr(importlib.import_module(f"proto.{module}_pb2"), method.input_type.name)(
         **REQUESTS.get(method.name, {}))
     try:
-        answer = call(iter([request]) if isinstance(call, grpc.StreamUnaryMultiCallable) else request, timeout=20)
+        answer = call(iter([request]) if isinstance(call, grpc.StreamUnaryMultiCallable) else request,
+                      timeout=cases.HANG_SECONDS)
         if isinstance(call, grpc.UnaryStreamMultiCallable):
             list(answer)
     except grpc.RpcError as error:
@@ -110,7 +111,7 @@ def no_method_answers_without_a_certificate(fleet):
     with grpc.secure_channel(f"{host(2)}:7027", credentials, [("grpc.enable_http_proxy", 0)]) as connection:
         for _, method in fleet.methods:
             call = connection.unary_unary(f"/{method.containing_service.full_name}/{method.name}")
-            expect_equal(call.future(b"", timeout=20).code(), grpc.StatusCode.UNAVAILABLE, method.name)
+            expect_equal(call.future(b"", timeout=cases.HANG_SECONDS).code(), grpc.StatusCode.UNAVAILABLE, method.name)
 
 
 def every_method_declares_a_role(fleet):
@@ -232,7 +233,7 @@ def a_revocation_holds_on_all_nodes_and_ends_streams(fleet):
         cases.wait_until(lambda: "was revoked" in fleet.run("--context", "Laptop", "--address", host(number), "status",
                                                             code=None), 10, f"node {number} refuses it")
     expect(fleet_module.offer(1, "after", "confidential@one.test"), "mail is accepted")
-    rest = stream.communicate(timeout=30)[0]
+    rest = stream.communicate(timeout=cases.HANG_SECONDS)[0]
     expect(stream.returncode == 1 and "confidential" not in rest, rest)
     expect_equal([one.call("Admin/Status")[0] for one in browsers], [401, 200], "the sessions of login links")
     fleet.operate("cert", "revoke", "laptop", "--undo")
