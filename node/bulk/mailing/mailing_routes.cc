@@ -13,6 +13,7 @@
 #include "node/inbound/api/json_field.h"
 #include "node/inbound/api/json_writer.h"
 #include "node/inbound/api/router.h"
+#include "node/replication/groups/answered_changes.h"
 #include "queue/state/mailings.h"
 
 namespace holdfast::node {
@@ -225,6 +226,7 @@ ApiResponse PostMailingChange(Mailings& mailings, admin::ChangeMailingRequest::A
   }
   admin::MailingResponse response;
   const absl::Status status = mailings.Change(MailingCallerOf(request), change, &response);
+  ++answered_changes;
   return MailingAnswer(response.late_groups().empty() ? 200 : 202, status, response);
 }
 

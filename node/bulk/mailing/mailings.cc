@@ -19,7 +19,6 @@
 #include "node/common/campaign_id.h"
 #include "node/common/error_detail.h"
 #include "node/inbound/streams/streams.h"
-#include "node/replication/groups/answered_changes.h"
 #include "node/security/auth/users.h"
 
 namespace holdfast::node {
@@ -695,9 +694,7 @@ absl::Status Mailings::Start(const MailingCaller& caller, const admin::StartMail
 absl::Status Mailings::Change(const MailingCaller& caller,
                               const admin::ChangeMailingRequest& request,
                               admin::MailingResponse* response) {
-  absl::Status status = MailingWrite(*parts_, *store_, caller, response).Change(request);
-  ++answered_changes;  // For requests to the HTTP API.
-  return status;
+  return MailingWrite(*parts_, *store_, caller, response).Change(request);
 }
 
 }  // namespace holdfast::node

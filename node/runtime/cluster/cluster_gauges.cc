@@ -38,6 +38,23 @@ bool IsOutOfStep(const admin::ClusterStatusResponse& status, const admin::Cluste
   return node.stalled();
 }
 
+// The registry renders one scrape at a time, in the order of registration. So the first gauge takes
+// the snapshot for all.
+std::shared_ptr<const ClusterCounts> AddFirstClusterGauge(
+    MetricRegistry& registry, std::function<absl::Status(admin::ClusterStatusResponse*)> read) {
+  auto counts = std::make_shared<ClusterCounts>();
+  registry.AddGaugeFunction("holdfast_nodes",
+                            "Voting nodes in the cluster. Take the maximum over the nodes.",
+                            [counts, read = std::move(read)] {
+                              admin::ClusterStatusResponse status;
+                              // A partial result is fine: only message counts may be missing.
+                              (void)read(&status);
+                              *counts = CountCluster(status);
+                              return static_cast<double>(counts->nodes);
+                            });
+  return counts;
+}
+
 }  // namespace
 
 ClusterCounts CountCluster(const admin::ClusterStatusResponse& status) {
@@ -71,18 +88,7 @@ ClusterCounts CountCluster(const admin::ClusterStatusResponse& status) {
 
 void AddClusterGauges(MetricRegistry& registry,
                       std::function<absl::Status(admin::ClusterStatusResponse*)> read) {
-  // The registry renders one scrape at a time, in the order of registration. So the first gauge
-  // takes the snapshot for all.
-  const auto counts = std::make_shared<ClusterCounts>();
-  registry.AddGaugeFunction("holdfast_nodes",
-                            "Voting nodes in the cluster. Take the maximum over the nodes.",
-                            [counts, read = std::move(read)] {
-                              admin::ClusterStatusResponse status;
-                              // A partial result is fine: only message counts may be missing.
-                              (void)read(&status);
-                              *counts = CountCluster(status);
-                              return static_cast<double>(counts->nodes);
-                            });
+  const auto counts = AddFirstClusterGauge(registry, std::move(read));
   const auto add = [&](std::string_view name, std::string_view help, uint32_t ClusterCounts::*of) {
     registry.AddGaugeFunction(name, help,
                               [counts, of] { return static_cast<double>(*counts.*of); });
