@@ -1,31 +1,17 @@
 // outcomes.txt records what follows from each kind of failure, with the real holders of evidence.
-// `bazel run --config=opt //tests/outcomes:outcome_table_test` rewrites it.
+// classes.txt records what each classifier says about it.
+// `bazel run //tests/outcomes:outcome_table_test` rewrites both.
 #include <gtest/gtest.h>
 
-#include <boost/asio/io_context.hpp>
 #include <cstdlib>
 #include <fstream>
 #include <sstream>
 
-#include "node/backup_mx/hosted/hosted_tables.h"
-#include "node/backup_mx/outage/outage_service.h"
-#include "node/config/config_reader.h"
-#include "node/outbound/delivery/attempt_finding.h"
-#include "node/outbound/delivery/host_failover.h"
-#include "node/outbound/delivery/reply_rules.h"
-#include "node/outbound/pools/pools.h"
-#include "node/outbound/reputation/pause_trials.h"
-#include "node/outbound/suppression/send_check.h"
-#include "node/replication/env/test_env.h"
-#include "node/replication/tables/fake_tables.h"
-#include "node/runtime/dispatch/attempt_judge.h"
-#include "node/runtime/dispatch/failure_stamp.h"
-#include "node/runtime/dispatch/path_monitor.h"
-#include "node/runtime/dispatch/source_entry.h"
+#include "node/admin/explain/reply_explainer.h"
+#include "node/outbound/delivery/failure_classes.h"
 #include "smtp/client/answer.h"
 #include "smtp/client/refusal.h"
-#include "smtp/stream/tcp_stream.h"
-#include "tests/raft/storage/sim_store.h"
+#include "tests/outcomes/judging_node.h"
 
 namespace holdfast::node {
 namespace {
@@ -34,7 +20,6 @@ using smtp::OutcomeClass;
 using smtp::Phase;
 using smtp::ReplyCause;
 
-constexpr char kTable[] = "tests/outcomes/outcomes.txt";
 constexpr char kLegend[] =
     R"(# Written by outcome_table_test.cc.
 # Node 1 of three attempts a message that always fails in one way: three times in a row, two hours
@@ -42,211 +27,58 @@ constexpr char kLegend[] =
 #   B  bounces        D  is deferred, for the given time or until its regular retry
 #   X  expires        W  waits for an address
 #   >  moves          +  its expiry is postponed
+#   F  takes the fallback
 # Columns: the first such message; one after 25 others, which may have begun a pause; both again for
-# mail in a pool. "=" repeats the previous column.
+# mail in a pool. "=" repeats the previous column. The rules that decided follow, in their order.
+# In this first part, a reply rule gives each cause.
 )";
-constexpr char kPoolPolicy[] = R"(
-  pools { name: "p" addresses { ip: "192.0.2.41" ehlo_name: "a.relay.test" }
-                    addresses { ip: "192.0.2.42" ehlo_name: "b.relay.test" } }
-  streams { name: "news" kind: BULK pool: "p" }
-  routes { destination: "route.test" next_hop: "[mx.test]" })";
+constexpr char kSecondLegend[] = R"(#
+# Causes from the built-in table, at level 5, with running timers. Mail goes to five domains at one
+# host, except on the route for one domain. The third column is a message after whose first attempt
+# other mail is delivered.
+)";
 
-struct NoIntents final : IntentRecorder {
-  void RecordIntent(const AttemptTask&, std::function<void(absl::Status)>) override {}
-  void ConfirmLeadership(const AttemptTask&, std::function<void(absl::Status)>) override {}
-};
+// In the order of ReplyCause.
+constexpr const char* kBuiltInReplies[] = {"xyzzy",
+                                           "User unknown",
+                                           "Mailbox disabled",
+                                           "Mailbox is full",
+                                           "Receiving mail too quickly",
+                                           "Message rejected as spam",
+                                           "Message too large",
+                                           "5.7.1 xyzzy",
+                                           "Poor reputation",
+                                           "Sender address rejected",
+                                           "Rejected by DMARC policy",
+                                           "SPF check failed",
+                                           "Relay access denied",
+                                           "Client host blocked using zen.spamhaus.org",
+                                           "5.7.29 Not sent over TLS",
+                                           "Must issue a STARTTLS command first",
+                                           "Basic authentication is disabled",
+                                           "Too many connections",
+                                           "Greylisted",
+                                           "5.3.2 System not accepting network messages"};
+static_assert(std::size(kBuiltInReplies) == static_cast<size_t>(ReplyCause::kServer) + 1);
 
-class JudgingNode {
- public:
-  JudgingNode(uint32_t level, const std::string& host, bool pooled)
-      : destination_(host + ".test"), pooled_(pooled) {
-    tables_.level.Agree(level);
-    Commit();
-    TableBatch listed;
-    listed.Put(kRecipientsTable, destination_, "last", "");
-    tables_.store.Write(std::move(listed), [](const auto&) {});
-    status_.SetState(policy_.Current()->Hosted("returning.test")->primary,
-                     std::make_shared<PrimaryState>(Returning()));
-  }
-
-  std::string Send(const std::string& local, const smtp::RecipientOutcome& failure) {
-    queue::MessageView view;
-    command::Envelope& envelope = *view.row.mutable_envelope();
-    envelope.set_sender("news@shop.test");
-    envelope.add_recipients()->set_destination(destination_);
-    if (policy_.Current()->Hosted(destination_)) envelope.set_standing(command::STANDING_STRANGER);
-    view.row.set_accepted_us(absl::ToUnixMicros(clock_.Now()));
-    queue::rows::UnitRow& unit = view.units.emplace_back().row;
-    unit.set_destination(destination_);
-    unit.set_accepted_us(view.row.accepted_us());
-    unit.add_recipients();
-    std::string results;
-    for (int i = 0; i < (local == "last" ? 5 : 3) && !results.ends_with('B'); ++i) {
-      Advance(i < 3 ? absl::Milliseconds(100) : absl::Hours(i == 3 ? 2 : 24 * 100));
-      results += " " + Attempt(local, failure, view, /*is_expired=*/i == 4);
-      Commit();
-    }
-    return results;
-  }
-
- private:
-  PrimaryState Returning() const {
-    PrimaryState state;
-    state.phase = PrimaryPhase::kReturning;
-    state.returned_at = clock_.Now();
-    state.guard_until = clock_.Now() + absl::Hours(1);
-    return state;
-  }
-  AttemptEdges Edges() {
-    AttemptEdges edges;
-    edges.lanes.push_back({io_.get_executor(), nullptr});
-    edges.connector = &smtp::TcpConnector();
-    return edges;
-  }
-  static LocalAddresses OwnAddresses() {
-    const auto ip = [](const char* text) { return *smtp::IpAddress::Parse(text); };
-    return {{ip("192.0.2.1"), ip("192.0.2.41"), ip("192.0.2.42")}, {ip("192.0.2.1")}};
-  }
-
-  void Advance(absl::Duration time) {
-    clock_.Advance(time);
-    tables_.store.ReadCurrent([](const absl::Status&) {});
-    for (const NodeId peer : peers_.peers()) {
-      peer_call::Beat beat;
-      beat.add_outgoing_addresses(format("192.0.2.{}", peer.value()));
-      peers_.beat_table.Put(peer, beat, clock_.SinceBoot());
-    }
-    const auto policy = policy_.Current();
-    next_hops_.Learn(*policy, policy->RouteFor(destination_), destination_,
-                     {"mx.test", "198.51.100.1", 25});
-  }
-
-  // Applies the proposals as the control group would.
-  void Commit() {
-    static const PolicySettings kSettings = ReadPolicy(kPoolPolicy).settings;
-    static const auto kHosted =
-        HostedDomains().With({{"primary.test", HostedSettings{"[mx.test]", "default", ""}},
-                              {"returning.test", HostedSettings{"[mx.test]:26", "default", ""}}},
-                             kSettings);
-    if (groups_.proposals.empty() && policy_.Current()->version() != 0) return;
-    while (!groups_.proposals.empty()) {
-      command::Command command;
-      ASSERT_TRUE(command.ParseFromString(groups_.proposals.front().proposal.command));
-      const command::RecordChange& change = command.set_records().changes(0);
-      RecordRow& row = rows_[change.name()];
-      row = {"pause", change.name(), row.version + 1, 0, "holdfastd", change.value()};
-      groups_.Answer(absl::OkStatus());
-    }
-    std::vector<RecordRow> rows;
-    for (const auto& [name, row] : rows_) rows.push_back(row);
-    policy_.Publish(std::make_shared<const PolicySnapshot>(
-        1, kSettings, ReadPauses(RecordSnapshot(rows)), kHosted));
-  }
-
-  AttemptTask TaskOf(const std::string& local, const queue::MessageView& view) const {
-    AttemptTask task;
-    task.queue_id = local;
-    task.destination = destination_;
-    task.accepted = absl::FromUnixMicros(view.row.accepted_us());
-    task.attempts_before = view.units[0].row.attempts();
-    task.mailer.sender = task.transaction.reverse_path = view.row.envelope().sender();
-    task.recipients.emplace_back().recipient.mailbox = format("{}@{}", local, destination_);
-    task.policy = policy_.Current();
-    task.source = std::make_shared<Source>();
-    task.source->history = view.units[0].row.sources();
-    if (pooled_) task.mailer.subqueue.stream = "news";
-    if (pooled_) task.stream = std::make_shared<StreamAttempt>();
-    return task;
-  }
-
-  std::string Attempt(const std::string& local, const smtp::RecipientOutcome& failure,
-                      queue::MessageView& view, bool is_expired) {
-    AttemptTask task = TaskOf(local, view);
-    if (!sources_.Prepare(task)) return "W";
-    AttemptReport heard;
-    heard.started = heard.ended = clock_.Now();
-    heard.outcomes = {failure};
-    heard.hosts = {heard.host = {"mx.test [198.51.100.1]:25", "", ""}};
-    HostFailover failover(1, heard.started);
-    failover.OnNoRoute(failure);
-    heard.destination_failed = failover.hosts_failed();
-    judge_.opinions().Await(task, heard, [] {});
-    peer_call::Answer same;
-    same.mutable_probe()->set_phase(
-        static_cast<uint32_t>(PathFailureOf(failure, task).value_or(PathResult()).phase));
-    same.mutable_probe()->set_permanent(true);
-    while (!peers_.calls.empty()) peers_.Answer(same);
-
-    const AttemptVerdict verdict =
-        judge_.Judge(task, view, tables_.level.agreed(), judge_.Observe(task, heard));
-
-    const AttemptReport& report = verdict.report;
-    if (report.HasOutcome(OutcomeClass::kPermanent)) return "B";
-    queue::rows::UnitRow& unit = view.units[0].row;
-    if (task.source->outcome) *unit.mutable_sources() = task.source->outcome->history();
-    if (verdict.history) *unit.mutable_sources() = *verdict.history;
-    unit.set_attempts(unit.attempts() + 1);
-    unit.set_last_started_us(absl::ToUnixMicros(report.started));
-    const smtp::Answer& answer = report.outcomes[0].answer;
-    unit.mutable_recipients(0)->set_code(answer.from_remote ? answer.code : 0);
-    unit.mutable_recipients(0)->set_text(format("{}", fmt::join(answer.lines, " / ")));
-    command::AttemptOutcome outcome;
-    outcome.add_recipients()->set_result(command::RESULT_DEFERRED);
-    if (tables_.level.Has(Feature::kStoredRules)) StampRules(verdict, &outcome);
-    unit.mutable_recipients(0)->set_rule(outcome.recipients(0).rule());
-    unit.mutable_recipients(0)->set_final_after_us(outcome.recipients(0).final_after_us());
-    if (is_expired && !report.postpones_expiry) return "X";
-    return format("D{}{}{}",
-                  report.wait == absl::ZeroDuration() ? "" : absl::FormatDuration(report.wait),
-                  verdict.moves ? ">" : "", report.postpones_expiry ? "+" : "");
-  }
-
-  const std::string destination_;
-  const bool pooled_;
-  FakeTables tables_;
-  ManualClock& clock_ = tables_.clock;
-  FakeGroups groups_;
-  FakePeers peers_{{NodeId{2}, NodeId{3}}};
-  PolicyHolder policy_;
-  std::map<std::string, RecordRow> rows_;
-  const NodeEnv env_ = TestEnv(groups_, peers_, policy_, tables_.level, clock_, 0U);
-  boost::asio::io_context io_;
-  NextHops next_hops_;
-  RecentSuccesses successes_;
-  queue::AttemptPermits permits_{{}, nullptr};
-  OwnHostRegistry own_hosts_{{},
-                             clock_,
-                             [] { return std::vector<std::string>(); },
-                             [] { return std::vector<smtp::IpAddress>(); }};
-  raft::SimDisk disk_;
-  const std::unique_ptr<raft::Store> store_ =
-      raft::CreateSimStore(disk_, {{}, {}, {}, &clock_}, {"test", NodeId{1}}, {}).value();
-  NoIntents intents_;
-  AttemptRunner runner_{{"relay.test", {}, &own_hosts_}, Edges(), *store_, intents_, clock_};
-  Pools pools_{{env_, 1, io_.get_executor(), smtp::TcpConnector(), OwnAddresses}};
-  SourceEntry sources_{{env_, pools_, permits_, next_hops_}};
-  OutboundMonitor outbound_{NodeId{1}, {env_, [](const auto&, const auto& done) { done({}); }}};
-  PathMonitor paths_{
-      {env_, runner_, sources_, outbound_, permits_, next_hops_, successes_, {}, {}}};
-  OutageStatus status_{policy_, env_.registry};
-  OutageService outages_{{env_, tables_.store, status_, {}}, permits_, next_hops_};
-  ProviderAuthGate logins_{clock_, nullptr, nullptr};
-  RouteFallbacks fallbacks_{{env_, runner_, logins_, outbound_, successes_}};
-  AttemptJudge judge_{
-      {env_, next_hops_, successes_, sources_, paths_, outbound_, fallbacks_, &outages_}};
-};
-
-// The cause is given, so that the table does not depend on the built-in phrases.
-smtp::RecipientOutcome RefusalFor(ReplyCause cause, int code, Phase phase) {
-  smtp::Answer answer{code, {code / 100, 0, 0}, {"xyzzy"}, true};
+smtp::RecipientOutcome RefusalFor(ReplyCause cause, int code, Phase phase, bool built_in) {
+  std::string text = built_in ? kBuiltInReplies[static_cast<size_t>(cause)] : "xyzzy";
+  if (text.starts_with("5.") && code < 500) text[0] = '4';
+  smtp::Answer answer{code,
+                      smtp::ParseEnhancedCode(text).value_or(smtp::EnhancedCode{code / 100, 0, 0}),
+                      {text},
+                      true};
   std::vector<smtp::ReplyRule> rules;
-  if (cause != ReplyCause::kUnknown) rules.push_back({"", "xyzzy", {}, cause});
+  if (!built_in && cause != ReplyCause::kUnknown) rules.push_back({"", "xyzzy", {}, cause});
   answer.meaning = smtp::ClassifyAnswer(phase, answer, {}, rules);
+  if (code == 550 && phase == Phase::kRcpt) {
+    EXPECT_EQ(ToString(answer.meaning.cause), ToString(cause)) << text;
+  }
   const smtp::Refusal refusal = smtp::JudgeRefusal(phase, answer, {});
   return {refusal.outcome, phase, answer, refusal.about, refusal.elsewhere};
 }
 
-std::vector<std::pair<std::string, smtp::RecipientOutcome>> Failures() {
+std::vector<std::pair<std::string, smtp::RecipientOutcome>> Failures(bool built_in) {
   std::vector<std::pair<std::string, smtp::RecipientOutcome>> all;
   const std::pair<int, Phase> stages[] = {{554, Phase::kGreeting},
                                           {550, Phase::kMail},
@@ -256,7 +88,8 @@ std::vector<std::pair<std::string, smtp::RecipientOutcome>> Failures() {
   for (int number = 0; number <= static_cast<int>(ReplyCause::kServer); ++number) {
     const auto cause = static_cast<ReplyCause>(number);
     for (const auto& [code, phase] : stages) {
-      all.emplace_back(format("{} {}", code, ToString(cause)), RefusalFor(cause, code, phase));
+      all.emplace_back(format("{} {}", code, ToString(cause)),
+                       RefusalFor(cause, code, phase, built_in));
     }
   }
   const auto own = [&all](OutcomeClass outcome, Phase phase, smtp::EnhancedCode code) {
@@ -275,26 +108,26 @@ std::vector<std::pair<std::string, smtp::RecipientOutcome>> Failures() {
   return all;
 }
 
-std::string ColumnsOf(uint32_t level, const char* host, const smtp::RecipientOutcome& failure) {
+std::string ColumnsOf(Scenario scenario, const smtp::RecipientOutcome& failure) {
   std::string columns, previous;
-  for (const bool pooled : {false, true}) {
-    for (const int others : {0, 25}) {
-      JudgingNode node(level, host, pooled);
-      for (int i = 0; i < others; ++i) node.Send(std::to_string(i), failure);
-      const std::string column = node.Send("last", failure);
-      columns += " |" + (std::exchange(previous, column) == column ? " =" : column);
-    }
+  std::vector<std::string_view> rules;
+  for (int number = 0; number < (scenario.ticks ? 3 : 4); ++number) {
+    scenario.pooled = number >= 2 && !scenario.ticks;
+    JudgingNode node(scenario, &rules);
+    for (int i = 0; i < 25 * (number % 2); ++i) node.Send(std::to_string(i), failure);
+    const std::string column = node.Send("last", failure, number == 2 && scenario.ticks);
+    columns += " |" + (std::exchange(previous, column) == column ? " =" : column);
   }
-  return columns;
+  return format("{} # {}", columns, fmt::join(rules, " "));
 }
 
-std::string OutcomeTable() {
+std::string RowsWithReplyRules() {
   std::string table = kLegend;
-  for (const auto& [name, failure] : Failures()) {
+  for (const auto& [name, failure] : Failures(/*built_in=*/false)) {
     for (const char* host : {"mx", "route", "primary", "returning"}) {
       std::string previous;
       for (const uint32_t level : {3, 4, 5}) {
-        const std::string columns = ColumnsOf(level, host, failure);
+        const std::string columns = ColumnsOf({host, level}, failure);
         if (std::exchange(previous, columns) == columns) continue;
         table += format("{}, {}, {}, from level {}{}\n", name, ToString(failure.phase), host, level,
                         columns);
@@ -304,20 +137,166 @@ std::string OutcomeTable() {
   return table;
 }
 
-TEST(OutcomeTableTest, EveryFailureHasItsRecordedOutcome) {
-  testing::internal::CaptureStderr();  // Each pause logs an error.
-  const std::string table = OutcomeTable();
-  testing::internal::GetCapturedStderr();
+std::string RowsWithBuiltInCauses() {
+  std::string table = kSecondLegend;
+  for (const auto& [name, failure] : Failures(/*built_in=*/true)) {
+    for (Scenario one : {Scenario{.host = "mx", .alone = true},
+                         {"mx"},
+                         {.host = "mx", .peers_succeed = true},
+                         {"route"},
+                         {.host = "smarthost", .alone = true},
+                         {"smarthost"},
+                         {"fallback"}}) {
+      if (one.peers_succeed && !PathFailureOf(failure, 0, /*by_mx=*/true)) continue;
+      one.ticks = true;
+      table +=
+          format("{}, {}, {}{}{}{}\n", name, ToString(failure.phase), one.host,
+                 one.alone ? ", one node" : "",
+                 one.peers_succeed ? ", other nodes' probes pass" : "", ColumnsOf(one, failure));
+    }
+  }
+  return table;
+}
+
+// For the rules whose facts come from connections, tunnels or tables, which JudgingNode lacks.
+std::string RowsWithGivenFacts() {
+  std::string table = "#\n# A failure with one given fact.\n";
+  const auto add = [&table](const char* name, OutcomeClass outcome, const auto& give) {
+    AttemptReport report;
+    report.outcomes.push_back({outcome, Phase::kRoute, {550, {5, 0, 0}, {"x"}, true}});
+    AttemptFacts facts(report);
+    give(report, facts);
+    const AttemptVerdict verdict = Decide(facts);
+    table += format("{} | {} # {}\n", name,
+                    verdict.report.HasOutcome(OutcomeClass::kPermanent) ? "B" : "D",
+                    RuleName(*verdict.recipients[0].rule));
+  };
+  using enum OutcomeClass;
+  add("a wait", kTemporary,
+      [](auto& report, auto&) { report.outcomes[0].answer.meaning.wait = absl::Hours(1); });
+  add("a distrusted host", kTemporary, [](auto& report, auto&) { report.distrusts_host = true; });
+  add("stalls", kTemporary, [](auto&, auto& facts) { facts.source.is_stalled = true; });
+  add("a lost tunnel", kTemporary, [](auto&, auto& facts) { facts.source.tunnel_failed = true; });
+  add("a recent delivery", kPermanent, [](auto&, auto& facts) { facts.is_known_domain = true; });
+  add("an untried host", kPermanent,
+      [](auto&, auto& facts) { facts.recipients[0].is_open_elsewhere = true; });
+  add("a lagging node", kPermanent, [](auto&, auto& facts) {
+    facts.recipients[0].doubt.kind = PrimaryDoubt::Kind::kStateUnknown;
+  });
+  const smtp::ReplyExplanation name{.setting = smtp::RefusedSetting::kEhloName};
+  add("a refused EHLO name", kPermanent,
+      [&name](auto& report, auto&) { report.outcomes[0].answer.meaning.explanation = &name; });
+  return table;
+}
+
+std::string ClassesOf(const smtp::RecipientOutcome& one, bool configured) {
+  constexpr const char* kSourceVerdicts[] = {"",        "accepted",  "throttled",   "deferred",
+                                             "blocked", "unreached", "not_for_mail"};
+  const auto source = static_cast<size_t>(SourceVerdictOf(one));
+  const smtp::ReplyMeaning& meaning = one.answer.meaning;
+  RouteSettings route;
+  route.pattern = "*";
+  route.kind = configured ? NextHopKind::kHost : NextHopKind::kMx;
+  const std::pair<std::string, bool> classes[] = {
+      {"RefusesAddress", RefusesAddress(one)},
+      {"DeniesRelaying", DeniesRelaying(one)},
+      {"FailureOfHost", IsFailureOfHost(one)},
+      {"SpecificToDestination", IsSpecificToDestination(one)},
+      {"RefusesAnyMail", RefusesAnyMail(one)},
+      {"PathFailure", PathFailureOf(one, 0, !configured).has_value()},
+      {"Unrecognized", IsUnrecognized(one)},
+      {"AboutSender", IsAboutSender(meaning.cause)},
+      {"AboutAddress", IsAboutAddress(one)},
+      {"WiderFault", SuggestsWiderFault(one, configured)},
+      {"RefusesRelayOrSender", RefusesRelayOrSender(one)},
+      {"NamesMessageOrSender", NamesMessageOrSender(meaning)},
+      {"CountsInSeries", CountsInSeries(one, configured)},
+      {"MayRefuseAccount", MayRefuseAccount(one)},
+      {"ConfigurationFault", configured && IsConfigurationFault(meaning, /*passed_spf=*/true)},
+      {format("Source={}", kSourceVerdicts[source]), source != 0},
+      {"AboutWhatWeSend", IsAboutWhatWeSend(one)},
+      {"HopFailure", HopFailureOf(one, route) == HopFailure::kYes},
+      {"HopFailure=perhaps", HopFailureOf(one, route) == HopFailure::kPerhaps},
+      {"OrdinaryRefusal", IsOrdinaryRefusal(meaning.cause)},
+      {"NeedsGuard", NeedsGuard(one)}};
+  std::string names;
+  for (const auto& [name, applies] : classes) names += applies ? " " + name : "";
+  return names;
+}
+
+void ExpectRecorded(const std::string& file, const std::string& table) {
+  const std::string path = "tests/outcomes/" + file;
   if (const char* root = std::getenv("BUILD_WORKSPACE_DIRECTORY")) {
-    std::ofstream(format("{}/{}", root, kTable)) << table;
+    std::ofstream(format("{}/{}", root, path)) << table;
   }
   std::stringstream recorded, found(table);
-  recorded << std::ifstream(kTable).rdbuf();
+  recorded << std::ifstream(path).rdbuf();
   for (std::string want, got; std::getline(found, got);) {
     std::getline(recorded, want);
     ASSERT_EQ(got, want);
   }
   EXPECT_EQ(table.size(), recorded.str().size());
+}
+
+TEST(OutcomeTableTest, EveryFailureHasItsRecordedOutcomeAndEveryRuleAFailure) {
+  testing::internal::CaptureStderr();  // Each pause logs an error.
+  const std::string table = RowsWithReplyRules() + RowsWithBuiltInCauses() + RowsWithGivenFacts();
+  testing::internal::GetCapturedStderr();
+  ExpectRecorded("outcomes.txt", table);
+  std::set<std::string> decided;
+  std::istringstream rows(table);
+  for (std::string row; std::getline(rows, row);) {
+    std::istringstream rules(row.substr(std::min(row.find(" # "), row.size())));
+    for (std::string name; rules >> name;) decided.insert(name);
+  }
+  for (int rule = 0; rule <= static_cast<int>(OutcomeRule::kPermanent); ++rule) {
+    const std::string name(RuleName(static_cast<OutcomeRule>(rule)));
+    EXPECT_TRUE(decided.contains(name)) << name;
+  }
+}
+
+TEST(OutcomeTableTest, EveryFailureHasItsRecordedClasses) {
+  std::string table =
+      "# Written by outcome_table_test.cc: the classifiers of failure_classes.h that apply at an "
+      "MX\n"
+      "# host, and at a smarthost if they differ there.\n";
+  for (const auto& [name, failure] : Failures(/*built_in=*/true)) {
+    const std::string by_mx = ClassesOf(failure, false), configured = ClassesOf(failure, true);
+    table += format("{}, {} |{} |{}\n", name, ToString(failure.phase), by_mx,
+                    by_mx == configured ? " =" : configured);
+  }
+  ExpectRecorded("classes.txt", table);
+}
+
+TEST(OutcomeTableTest, ExplainNamesTheRuleOfAFirstAttempt) {
+  const std::map<Phase, std::string> stages = {{Phase::kGreeting, "connect"},
+                                               {Phase::kMail, "mail"},
+                                               {Phase::kRcpt, "rcpt"},
+                                               {Phase::kFinalDot, "data"}};
+  for (const auto& [name, failure] : Failures(/*built_in=*/true)) {
+    for (const Scenario& one : {Scenario{.host = "mx", .alone = true},
+                                {"mx"},
+                                {"route"},
+                                {.host = "smarthost", .alone = true},
+                                {"smarthost"}}) {
+      // Without a route, the command assumes that TLS is off.
+      if (!failure.answer.from_remote ||
+          (one.host == "mx" && failure.answer.meaning.explanation != nullptr &&
+           failure.answer.meaning.explanation->setting == smtp::RefusedSetting::kTls))
+        continue;
+      std::vector<std::string_view> rules;
+      JudgingNode node(one, &rules);
+      admin::ExplainReplyRequest request;
+      request.set_reply(failure.answer.ToString());
+      request.set_stage(stages.at(failure.phase));
+      request.set_host("mx.test");
+      request.set_configured(one.host != "mx");
+      admin::ExplainReplyResponse response;
+      ASSERT_TRUE(DescribeReply(request, node.env(), &response).ok());
+      node.Send("first", failure);
+      EXPECT_EQ(response.outcome_rule(), rules.front()) << request.ShortDebugString() << one.host;
+    }
+  }
 }
 
 }  // namespace

@@ -9,8 +9,7 @@
 #include "base/text.h"
 #include "node/outbound/bounce/bounce_class.h"
 #include "node/outbound/delivery/reply_rules.h"
-#include "node/outbound/reputation/outcome_rules.h"
-#include "node/outbound/reputation/wide_refusals.h"
+#include "node/outbound/reputation/first_attempt.h"
 #include "smtp/client/answer.h"
 #include "smtp/client/refusal.h"
 #include "smtp/protocol/address.h"
@@ -63,54 +62,19 @@ std::string MatchedRuleText(const smtp::ReplyMeaning& meaning, smtp::ReplyRules 
   return text;
 }
 
-OutcomeRule FirstRuleFor(const smtp::RecipientOutcome& one, bool configured) {
-  AttemptReport report;
-  report.outcomes = {one};
-  report.dkim = "assumed";
-  AttemptFacts facts(report);
-  facts.configured = configured;
-  facts.tls_off = true;
-  if (SuggestsWiderFault(one, configured)) {
-    facts.wide = WideFacts{.cause = one.answer.meaning.cause, .is_suspected = true};
+// A configured host is taken for a smarthost, unless a route names it.
+RouteSettings RouteOfReply(const admin::ExplainReplyRequest& request,
+                           const PolicySettings& policy) {
+  for (const auto& [key, named] : policy.routes) {
+    if (request.configured() && named.kind != NextHopKind::kMx &&
+        smtp::EqualsIgnoreCase(named.host, request.host()))
+      return named;
   }
-  return *Decide(facts).recipients.front().rule;
-}
-
-std::string DeferralAction(const smtp::RecipientOutcome& one, absl::Duration wait) {
-  if (wait > absl::ZeroDuration())
-    return format("the mail is deferred for {}", absl::FormatDuration(wait));
-  const bool backs_off = one.phase < smtp::Phase::kMail || one.about == smtp::About::kHost ||
-                         one.about == smtp::About::kPace;
-  return format("the mail is deferred{}",
-                backs_off ? ", and other mail for the host waits for a backoff" : "");
-}
-
-std::string BounceAction(const smtp::RecipientOutcome& one, bool configured) {
-  const smtp::ReplyMeaning& meaning = one.answer.meaning;
-  std::string text = "the recipient bounces";
-  if (one.elsewhere) text += " if the destination's other hosts refuse it too";
-  text += meaning.IsCertainly(smtp::ReplyCause::kNoSuchRecipient)
-              ? ", and is suppressed if the mail is in a stream"
-              : ", and is not suppressed";
-  if (meaning.cause == smtp::ReplyCause::kMailboxFull) {
-    text += " unless this repeats; hosted mail whose DSN would be withheld is deferred instead";
-  } else if (meaning.doubtful) {
-    text += " unless another message gets such a reply at least a day later";
-  } else if (IsConfigurationFault(meaning, /*passed_spf=*/true)) {
-    text += configured ? "; it is deferred instead if the sender passed SPF here"
-                       : "; for the host of a route or a primary, see --configured";
-  }
-  if (configured && MayRefuseAccount(one)) {
-    text +=
-        "; at a smarthost it is first deferred until other mail is accepted, for up to an hour, "
-        "and stays queued if a pause begins";
-  }
-  if (SuggestsWiderFault(one, configured)) {
-    text +=
-        "; with automatic pauses, outgoing mail is first deferred for up to an hour, and stays "
-        "queued if a pause begins";
-  }
-  return text;
+  RouteSettings route;
+  route.pattern = "*";
+  route.kind = request.configured() ? NextHopKind::kHost : NextHopKind::kMx;
+  route.tls = TlsPolicy::kNone;  // Otherwise no reply would demand TLS.
+  return route;
 }
 
 }  // namespace
@@ -121,8 +85,10 @@ std::string AdviceText(const smtp::ReplyExplanation& known) {
                 known.flag.empty() ? "" : " --", known.flag);
 }
 
-absl::Status DescribeReply(const admin::ExplainReplyRequest& request, smtp::ReplyRules rules,
+absl::Status DescribeReply(const admin::ExplainReplyRequest& request, const NodeEnv& env,
                            admin::ExplainReplyResponse* response) {
+  const std::shared_ptr<const PolicySnapshot> policy = env.policy.Current();
+  const smtp::ReplyRules rules = policy->settings().reply_rules;
   HOLDFAST_ASSIGN_OR_RETURN(const smtp::Phase phase,
                             PhaseOfStage(smtp::ToLowerAscii(request.stage())));
   HOLDFAST_ASSIGN_OR_RETURN(const smtp::ReceivedReply reply, ReadPastedReply(request.reply()));
@@ -148,17 +114,17 @@ absl::Status DescribeReply(const admin::ExplainReplyRequest& request, smtp::Repl
     if (!known->flag.empty())
       response->mutable_remedy()->add_options()->set_name(std::string(known->flag));
   }
-  const OutcomeRule rule = FirstRuleFor(one, request.configured());
+  const auto [rule, can_bounce] =
+      JudgeFirstAttempt(env, RouteOfReply(request, policy->settings()), one);
   response->set_outcome_rule(std::string(RuleName(rule)));
-  if (one.outcome != smtp::OutcomeClass::kPermanent) {
-    response->set_action(
-        DeferralAction(one, phase < smtp::Phase::kMail ? absl::ZeroDuration() : wait));
-  } else if (rule == OutcomeRule::kConfigurationFault || rule == OutcomeRule::kOwnSetting) {
-    response->set_action("the mail is deferred, and a configuration fault is reported");
-  } else {
-    response->set_action(BounceAction(one, request.configured()));
+  response->set_action(EffectOfRule(rule));
+  if (wait > absl::ZeroDuration() && phase >= smtp::Phase::kMail)
+    *response->mutable_action() += format(" ({})", absl::FormatDuration(wait));
+  if (can_bounce) {
     response->set_bounce_class(std::string(BounceClass(meaning)));
     response->set_suppresses(meaning.IsCertainly(smtp::ReplyCause::kNoSuchRecipient));
+    if (response->suppresses())
+      *response->mutable_action() += "; in a stream, its recipient is suppressed";
   }
   return absl::OkStatus();
 }

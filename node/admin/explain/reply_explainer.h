@@ -5,12 +5,13 @@
 #pragma once
 
 #include "base/status.h"
+#include "node/replication/env/node_env.h"
 #include "proto/explain.pb.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
 
-absl::Status DescribeReply(const admin::ExplainReplyRequest& request, smtp::ReplyRules rules,
+absl::Status DescribeReply(const admin::ExplainReplyRequest& request, const NodeEnv& env,
                            admin::ExplainReplyResponse* response);
 
 // The advice for the command line, with the command that helps.

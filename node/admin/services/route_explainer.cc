@@ -165,7 +165,7 @@ void AddLine(std::string topic, std::string text, std::string advice,
 
 absl::Status RouteExplainer::ExplainReply(const admin::ExplainReplyRequest& request,
                                           admin::ExplainReplyResponse* response) const {
-  return DescribeReply(request, parts_.policy.Current()->settings().reply_rules, response);
+  return DescribeReply(request, parts_, response);
 }
 
 void RouteExplainer::AddLastAnswer(const std::string& answer, const std::string& remote,

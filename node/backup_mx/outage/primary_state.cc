@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/reputation/outcome_rules.h"
 #include "proto/outage_rows.pb.h"
 #include "smtp/protocol/reply.h"
@@ -155,12 +156,6 @@ std::string DoubtRemark(absl::Time until) {
 std::string_view WithoutRemark(std::string_view text) {
   const bool has_remark = text.ends_with(kGuardRemark) || DoubtedUntil(text) != kNotYet;
   return has_remark ? text.substr(0, text.rfind(" / ")) : text;
-}
-
-bool IsOrdinaryRefusal(smtp::ReplyCause cause) {
-  using enum smtp::ReplyCause;
-  return cause == kMailboxFull || cause == kRecipientBusy || cause == kContent || cause == kSize ||
-         cause == kSender || cause == kSenderDomain || cause == kSpf || cause == kGreylisting;
 }
 
 PrimaryDeferral ClassifyDeferral(smtp::ReplyFacts reply, smtp::ReplyRules rules,

@@ -151,9 +151,6 @@ std::string_view WithoutRemark(std::string_view text);
 PrimaryDeferral ClassifyDeferral(smtp::ReplyFacts reply, smtp::ReplyRules rules,
                                  std::string_view rule = {}, int64_t final_after_us = 0);
 
-// Whether a primary that has all its mailboxes refuses or defers mail for this cause too.
-bool IsOrdinaryRefusal(smtp::ReplyCause cause);
-
 // What the node that made an attempt knows beyond the replicated state, which may lag.
 struct RefusalEvidence {
   absl::Time started;               // Of the attempt.

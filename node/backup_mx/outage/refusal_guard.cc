@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/outbound/delivery/failure_classes.h"
 #include "smtp/protocol/reply.h"
 
 namespace holdfast::node {
@@ -47,15 +48,6 @@ RefusalEvidence EvidenceOf(const GuardView& view, const queue::rows::UnitRow& un
     evidence.failed_at = std::max(evidence.failed_at, last);
   }
   return evidence;
-}
-
-// Whether a primary that has lost its mailboxes or its configuration could explain the refusal.
-bool NeedsGuard(const smtp::RecipientOutcome& refused) {
-  if (!refused.answer.from_remote || refused.phase < smtp::Phase::kMail) return true;
-  const smtp::ReplyCause cause = refused.answer.meaning.cause;
-  if (refused.phase <= smtp::Phase::kRcpt) return !IsOrdinaryRefusal(cause);
-  // A recipient that passed RCPT exists, unless the reply says otherwise.
-  return cause == smtp::ReplyCause::kNoSuchRecipient || cause == smtp::ReplyCause::kServer;
 }
 
 bool ShowsAMailbox(const std::vector<AttemptRecipient>& recipients, const AttemptReport& report) {

@@ -1,5 +1,6 @@
 #include "node/backup_mx/verify/probe_result.h"
 
+#include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/delivery/primary_probe.h"
 #include "node/outbound/reputation/outcome_rules.h"
 #include "smtp/protocol/reply_meaning.h"

@@ -157,8 +157,6 @@ struct AttemptReport {
   absl::Duration wait;
   // The recipients do not expire with this attempt, whatever their age.
   bool postpones_expiry = false;
-  // The sender gets its delay DSN now, unless NOTIFY declines it.
-  bool reports_delay = false;
   // Nothing was sent: these are the replies of the last attempt, whose refusals are now final.
   bool is_replayed = false;
   // We ended it ourselves before the dot; nothing was sent and it doesn't count.

@@ -1,18 +1,9 @@
 #include "node/outbound/delivery/attempt_finding.h"
 
 #include <algorithm>
+#include "node/outbound/delivery/failure_classes.h"
 
 namespace holdfast::node {
-namespace {
-
-// These failures are specific to the destination (its DNS, the TLS that its route requires, or a
-// reply to its recipients), and say nothing about other destinations at the same host.
-bool IsItsOwn(const smtp::RecipientOutcome& one) {
-  return one.phase == smtp::Phase::kRoute || one.phase == smtp::Phase::kStartTls ||
-         (one.phase == smtp::Phase::kRcpt && one.answer.from_remote && !one.answer.meaning.certain);
-}
-
-}  // namespace
 
 queue::AttemptEnded FindingOf(const queue::UnitKey& key, uint64_t attempt_id,
                               const AttemptReport& report) {
@@ -29,7 +20,7 @@ queue::AttemptEnded FindingOf(const queue::UnitKey& key, uint64_t attempt_id,
     found.kind = Kind::kTooMany;
   } else if (report.destination_failed && !report.outcomes.empty()) {
     telling = report.outcomes.begin();
-    found.kind = IsItsOwn(*telling) ? Kind::kNoRoute : Kind::kUnreachable;
+    found.kind = IsSpecificToDestination(*telling) ? Kind::kNoRoute : Kind::kUnreachable;
   }
   if (telling != report.outcomes.end()) found.text = telling->answer.ToString();
   return found;

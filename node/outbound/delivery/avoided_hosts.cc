@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/suppression/recent_outcomes.h"

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "node/common/await_callback.h"
+#include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/delivery/sts_enforcement.h"
@@ -22,15 +23,6 @@ PathResult OffersOf(const smtp::Capabilities& host) {
           .bytes = host.size_bytes_max.value_or(UINT64_MAX),
           .eight_bit = host.eight_bit_mime,
           .smtputf8 = host.smtputf8};
-}
-
-// Before RCPT, unrecognized words may be about anything. Afterwards they are about the mailbox.
-bool RefusesAnyMail(const smtp::RecipientOutcome& one) {
-  const smtp::ReplyMeaning& meaning = one.answer.meaning;
-  if (!one.answer.from_remote || one.answer.code < 400) return false;
-  const bool is_wide = meaning.scope >= smtp::ReplyScope::kDomain;
-  return one.phase == smtp::Phase::kMail ? is_wide || !meaning.certain
-                                         : one.phase == smtp::Phase::kRcpt && is_wide;
 }
 
 // Returns whether an attempt would go on to the next host.
@@ -92,31 +84,6 @@ bool ReachedNoHost(const AttemptReport& report) {
            return one.outcome == smtp::OutcomeClass::kTemporary &&
                   one.phase <= smtp::Phase::kGreeting && !one.answer.from_remote;
          });
-}
-
-std::optional<PathResult> PathFailureOf(const smtp::RecipientOutcome& one, uint64_t content_bytes,
-                                        bool by_mx) {
-  using Code = smtp::EnhancedCode;
-  const bool permanent = one.outcome == smtp::OutcomeClass::kPermanent;
-  if (!permanent && one.outcome != smtp::OutcomeClass::kTemporary) return std::nullopt;
-  const smtp::Answer& answer = one.answer;
-  if (answer.from_remote &&
-      (one.about == smtp::About::kPace || one.about == smtp::About::kAddress ||
-       answer.meaning.cause == smtp::ReplyCause::kReputation ||
-       answer.meaning.cause == smtp::ReplyCause::kContent)) {
-    return std::nullopt;
-  }
-  // A node that can connect to a next hop which leads back here would only loop the mail.
-  if (one.phase == smtp::Phase::kRoute && answer.enhanced == Code{4, 4, 6}) return std::nullopt;
-  if (one.phase < smtp::Phase::kAuth) return PathResult{one.phase, permanent, answer.from_remote};
-  if (by_mx && RefusesAnyMail(one)) return PathResult{smtp::Phase::kRcpt, permanent, true};
-  const PathResult missing{.phase = smtp::Phase::kMail,
-                           .permanent = true,
-                           .bytes = answer.enhanced == Code{5, 3, 4} ? content_bytes : 0,
-                           .eight_bit = answer.enhanced == Code{5, 6, 3},
-                           .smtputf8 = answer.enhanced == Code{5, 6, 7}};
-  const bool lacks_any = missing.bytes > 0 || missing.eight_bit || missing.smtputf8;
-  return lacks_any && !answer.from_remote ? std::optional(missing) : std::nullopt;
 }
 
 std::optional<PathResult> PathFailureOf(const smtp::RecipientOutcome& one,

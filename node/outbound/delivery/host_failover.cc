@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "node/outbound/delivery/failure_classes.h"
 
 namespace holdfast::node {
 namespace {
@@ -10,25 +11,6 @@ namespace {
 using smtp::About;
 using smtp::OutcomeClass;
 using smtp::Phase;
-
-bool RefusesAddress(const smtp::RecipientOutcome& outcome) {
-  return outcome.answer.meaning.IsCertainly(smtp::ReplyCause::kClientAddress) ||
-         outcome.answer.meaning.IsCertainly(smtp::ReplyCause::kSpf);
-}
-
-// A later host may accept the mail, but a later one that is down is no reason to wait.
-bool DeniesRelaying(const smtp::RecipientOutcome& outcome) {
-  return outcome.outcome == OutcomeClass::kPermanent &&
-         outcome.answer.meaning.IsCertainly(smtp::ReplyCause::kRelaying);
-}
-
-// Not greylisting, a rate limit, or the state of a mailbox: that host works, and is worth the wait.
-bool IsFailureOfHost(const smtp::RecipientOutcome& outcome) {
-  using enum smtp::ReplyCause;
-  const smtp::ReplyMeaning& meaning = outcome.answer.meaning;
-  return outcome.outcome == OutcomeClass::kTemporary &&
-         (meaning.cause == kUnknown || meaning.cause == kServer || meaning.cause == kRelaying);
-}
 
 // Whether `answer` is more informative than `kept`.
 bool GotFurther(const smtp::RecipientOutcome& answer, const smtp::RecipientOutcome& kept) {

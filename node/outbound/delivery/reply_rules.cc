@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "node/outbound/delivery/failure_classes.h"
 #include "smtp/client/answer.h"
 #include "smtp/client/refusal.h"
 #include "smtp/protocol/address.h"
@@ -27,15 +28,6 @@ std::optional<smtp::Refusal> Reclassify(smtp::ReplyRules rules, const smtp::Repl
 }
 
 }  // namespace
-
-bool IsUnrecognized(const smtp::RecipientOutcome& one) {
-  const smtp::ReplyMeaning& meaning = one.answer.meaning;
-  return one.outcome == smtp::OutcomeClass::kPermanent && one.answer.from_remote &&
-         !meaning.certain && !meaning.rule &&
-         (one.phase == smtp::Phase::kMail || one.phase == smtp::Phase::kRcpt) &&
-         (meaning.cause == smtp::ReplyCause::kUnknown ||
-          meaning.cause == smtp::ReplyCause::kPolicy);
-}
 
 ReplyContext ReplyContextOf(const PolicySnapshot& policy, const std::string& destination,
                             const std::string& sender) {

@@ -36,8 +36,4 @@ void AttributeQuotedSender(const std::string& sender, const std::string& recipie
 void ApplyReplyRules(const ReplyContext& context, const std::string& host,
                      smtp::SessionFailure* failure);
 
-// A 5xx to MAIL or RCPT whose words name no cause. Only a comparison with other attempts shows
-// whether it is about the mailbox, the sender, the host or our address.
-bool IsUnrecognized(const smtp::RecipientOutcome& one);
-
 }  // namespace holdfast::node

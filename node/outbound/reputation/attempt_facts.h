@@ -99,4 +99,7 @@ struct AttemptFacts {
   bool is_in_doubt_at_first_hop = false;        // Also after an earlier attempt.
 };
 
+// Sets the facts that follow from the route alone.
+void AddRouteFacts(const AttemptTask& task, AttemptFacts* facts);
+
 }  // namespace holdfast::node

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/reputation/mail_path.h"
 #include "smtp/protocol/reply.h"
 #include "smtp/protocol/reply_meaning.h"
@@ -20,15 +21,8 @@ constexpr absl::Duration kTrial = absl::Hours(1);
 RefusalWatch::Answer AnswerOf(const smtp::RecipientOutcome& one) {
   using Answer = RefusalWatch::Answer;
   if (one.outcome == smtp::OutcomeClass::kDelivered) return Answer::kTaken;
-  if (one.outcome != smtp::OutcomeClass::kPermanent) return Answer::kOther;
-  if (!one.answer.from_remote) return Answer::kOther;
-  const smtp::ReplyCause cause = one.answer.meaning.cause;
-  if (cause == smtp::ReplyCause::kSpf || cause == smtp::ReplyCause::kSenderDomain) {
-    return Answer::kRefusesSender;
-  }
-  const bool is_about_us =
-      one.about == smtp::About::kAddress || cause == smtp::ReplyCause::kUnencrypted;
-  return is_about_us ? Answer::kRefusesUs : Answer::kOther;
+  if (!RefusesRelayOrSender(one)) return Answer::kOther;
+  return IsAboutSender(one.answer.meaning.cause) ? Answer::kRefusesSender : Answer::kRefusesUs;
 }
 
 // The explanation for the operator.
@@ -43,12 +37,6 @@ PausedMail MailOf(const std::string& destination, const std::string& sender) {
 }
 
 }  // namespace
-
-bool RefusesRelayOrSender(const smtp::RecipientOutcome& one) {
-  const RefusalWatch::Answer answer = AnswerOf(one);
-  return answer == RefusalWatch::Answer::kRefusesUs ||
-         answer == RefusalWatch::Answer::kRefusesSender;
-}
 
 bool DestinationAutoPause::IsKnownToRefuse(const PausedMail& mail) const {
   const std::shared_ptr<const Pauses> pauses = env_.policy.Current()->pauses();

@@ -29,9 +29,6 @@
 
 namespace holdfast::node {
 
-// Whether the refusal counts towards such a pause.
-bool RefusesRelayOrSender(const smtp::RecipientOutcome& one);
-
 class DestinationAutoPause {
  public:
   explicit DestinationAutoPause(const NodeEnv& env) : env_(env) {}

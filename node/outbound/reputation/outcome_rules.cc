@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "node/outbound/delivery/connect_probe.h"
+#include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/reputation/destination_auto_pause.h"
 
 namespace holdfast::node {
@@ -278,13 +279,11 @@ std::optional<OutcomeRule> ParseOutcomeRule(std::string_view name) {
 
 std::string DescribeRule(OutcomeRule rule) {
   const NamedRule& one = kOutcomeRules[static_cast<size_t>(rule)];
-  return format("{}: {}; the mail is {}", one.name, one.condition, one.effect);
+  return format("{}: {}; {}", one.name, one.condition, EffectOfRule(rule));
 }
 
-bool IsConfigurationFault(const smtp::ReplyMeaning& meaning, bool passed_spf) {
-  return meaning.IsCertainly(smtp::ReplyCause::kRelaying) ||
-         meaning.IsCertainly(smtp::ReplyCause::kClientAddress) ||
-         (passed_spf && meaning.IsCertainly(smtp::ReplyCause::kSpf));
+std::string EffectOfRule(OutcomeRule rule) {
+  return format("the mail is {}", kOutcomeRules[static_cast<size_t>(rule)].effect);
 }
 
 }  // namespace holdfast::node

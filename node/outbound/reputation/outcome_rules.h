@@ -59,6 +59,8 @@ std::string_view RuleName(OutcomeRule rule);
 std::optional<OutcomeRule> ParseOutcomeRule(std::string_view name);
 // "NAME: when it applies; what follows", for operators.
 std::string DescribeRule(OutcomeRule rule);
+// Its last part: "the mail is bounced".
+std::string EffectOfRule(OutcomeRule rule);
 
 struct RecipientRuling {
   std::optional<OutcomeRule> rule;                // Absent: it was delivered, or not attempted.
@@ -75,8 +77,5 @@ struct AttemptVerdict {
 };
 
 AttemptVerdict Decide(const AttemptFacts& facts);
-
-// For a reply of a configured next hop. `passed_spf`: the sender passed SPF on arrival.
-bool IsConfigurationFault(const smtp::ReplyMeaning& meaning, bool passed_spf);
 
 }  // namespace holdfast::node

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "node/config/pool_settings.h"
 #include "node/outbound/delivery/connect_probe.h"
+#include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/limits/route_selector.h"
@@ -34,27 +35,6 @@ constexpr size_t kBulkRefusalsToPause = 20;
 // What a series of refusals without a delivery says, if one of them concerns only its message.
 enum class RefusalSeries { kNothing, kNextHopFails, kBulkMailIsRefused };
 
-bool NamesMessageOrSender(const smtp::ReplyMeaning& meaning) {
-  return meaning.IsCertainly(ReplyCause::kContent) || meaning.IsCertainly(ReplyCause::kSender);
-}
-
-// A permanent refusal that has no evidence of its own, and no certain cause in one message.
-bool CountsInSeries(const smtp::RecipientOutcome& one, bool configured) {
-  const smtp::ReplyMeaning& meaning = one.answer.meaning;
-  return one.outcome == OutcomeClass::kPermanent && one.answer.from_remote &&
-         one.phase >= smtp::Phase::kMail && !meaning.rule && meaning.cause != ReplyCause::kSize &&
-         meaning.cause != ReplyCause::kNoSuchRecipient && !SuggestsWiderFault(one, configured) &&
-         !IsUnrecognized(one);
-}
-
-bool IsAboutSender(ReplyCause cause) {
-  return cause == ReplyCause::kSpf || cause == ReplyCause::kSenderDomain;
-}
-
-bool IsAboutAddress(const smtp::RecipientOutcome& one) {
-  return one.about == smtp::About::kAddress && !IsAboutSender(one.answer.meaning.cause);
-}
-
 bool IsForRefusals(const Pause& pause) { return !pause.mail.is_fault && !pause.is_path_fault(); }
 
 std::string EvidenceText(const smtp::Answer& answer) {
@@ -75,28 +55,6 @@ void ForgetUnreached(command::SourceHistory* history) {
 }
 
 }  // namespace
-
-bool SuggestsWiderFault(const smtp::RecipientOutcome& refusal, bool configured) {
-  const smtp::ReplyMeaning& meaning = refusal.answer.meaning;
-  if (!refusal.answer.from_remote || refusal.answer.code < 400 ||
-      meaning.wait > absl::ZeroDuration()) {
-    return false;
-  }
-  if (meaning.IsCertainly(ReplyCause::kRelaying)) return configured;
-  // A route without TLS or a login. Its pause spares each message an attempt of its own.
-  if (meaning.cause == ReplyCause::kSession && meaning.explanation != nullptr)
-    return configured && refusal.phase >= smtp::Phase::kMail;
-  if (meaning.IsCertainly(ReplyCause::kClientAddress))
-    return refusal.about == smtp::About::kAddress;
-  if (refusal.outcome != OutcomeClass::kPermanent) return false;
-  return IsAboutSender(meaning.cause) || meaning.cause == ReplyCause::kUnencrypted ||
-         (refusal.about == smtp::About::kAddress && refusal.phase == smtp::Phase::kMail);
-}
-
-bool MayRefuseAccount(const smtp::RecipientOutcome& refusal) {
-  return CountsInSeries(refusal, /*configured=*/true) && refusal.phase != smtp::Phase::kRcpt &&
-         !NamesMessageOrSender(refusal.answer.meaning);
-}
 
 struct WideRefusals::Case {
   const AttemptTask& task;

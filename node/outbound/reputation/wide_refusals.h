@@ -24,11 +24,6 @@
 
 namespace holdfast::node {
 
-// `configured`: a route or a hosted domain names the host.
-bool SuggestsWiderFault(const smtp::RecipientOutcome& refusal, bool configured);
-// Whether a smarthost may mean our account with it, although the words do not say so.
-bool MayRefuseAccount(const smtp::RecipientOutcome& refusal);
-
 class WideRefusals {
  public:
   static constexpr absl::Duration kDeferralMax = absl::Hours(1);

@@ -83,12 +83,8 @@ AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::Message
                                    uint32_t state_version, AttemptFacts facts) {
   const PolicySnapshot& policy = *task.policy;
   const command::Envelope& envelope = message.row.envelope();
-  facts.configured = ReplyContextOf(policy, task.destination, envelope.sender()).configured;
-  facts.hosted = policy.Hosted(task.destination) != nullptr;
-  facts.tls_off = policy.RouteFor(task.destination, envelope.sender()).tls == TlsPolicy::kNone;
+  AddRouteFacts(task, &facts);
   facts.passed_spf = envelope.sender_spf() == "pass";
-  const std::vector<absl::Duration>& waits = policy.DestinationFor(task.destination).retry.waits;
-  if (!waits.empty()) facts.first_retry = waits.front();
   for (size_t i = 0; i < facts.recipients.size(); ++i) {
     facts.recipients[i].dsn_withheld =
         DsnRestrictionFor(envelope, task.recipients[i].index, policy) == DsnRestriction::kWithheld;

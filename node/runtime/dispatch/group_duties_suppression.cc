@@ -7,6 +7,7 @@
 
 #include "node/config/stream_settings.h"
 #include "node/inbound/streams/provider_fields.h"
+#include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/limits/destination_limits.h"

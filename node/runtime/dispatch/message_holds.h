@@ -27,11 +27,10 @@ class MessageHolds {
   // Proposes a hold if the unit must not be attempted, and returns whether that is so.
   bool HoldIfUnsafe(const queue::UnitKey& unit, const queue::MessageView& view,
                     const PolicySnapshot& policy);
-
- private:
   // For a message that is not held yet. `unit` is the one that was being attempted at each crash.
   void Quarantine(const queue::UnitKey& unit, const queue::MessageView& view);
 
+ private:
   const GroupId group_;
   const NodeId self_;
   const AttemptNotes& notes_;

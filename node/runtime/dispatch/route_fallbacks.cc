@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "node/inbound/streams/provider_fields.h"
+#include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/reputation/outcome_rules.h"
 #include "node/replication/groups/groups.h"
@@ -27,46 +28,11 @@ constexpr size_t kRefusedMailboxesMin = 3;
 constexpr size_t kFallbackDeferredMax = 10'000;
 constexpr size_t kFallbackRetriesPerCommand = 200;
 
-// For a reply to MAIL or a later command.
-HopFailure HopFailureOfReply(const smtp::RecipientOutcome& failure, const RouteSettings& route) {
-  using enum HopFailure;
-  using enum smtp::ReplyCause;
-  const smtp::ReplyMeaning& meaning = failure.answer.meaning;
-  const bool is_provider = route.pattern == "*" && !route.lmtp;
-  if (failure.answer.code == 421 || (meaning.rule && meaning.wait > absl::ZeroDuration()))
-    return kYes;
-  for (const smtp::ReplyCause cause : {kRate, kSession, kUnencrypted, kClientAddress}) {
-    if (meaning.IsCertainly(cause)) return kYes;
-  }
-  if (meaning.cause == kAccount) return meaning.rule ? kYes : kPerhaps;
-  if (meaning.IsCertainly(kRelaying)) return is_provider ? kPerhaps : kNo;
-  const bool is_at_mail = failure.phase == smtp::Phase::kMail;
-  if (failure.phase == smtp::Phase::kRcpt || (!is_at_mail && !is_provider)) return kNo;
-  // A provider does not have the recipient's mailbox, so it speaks of ours.
-  const smtp::ReplyCause said = meaning.row == nullptr ? kUnknown : meaning.row->cause;
-  if (said == kMailboxDisabled || (said == kMailboxFull && (is_at_mail || route.login)))
-    return is_provider ? kYes : kPerhaps;
-  const bool may_be_ours = meaning.cause == kServer || said == kMailboxFull;
-  return meaning.certain && !may_be_ours ? kNo : kPerhaps;
-}
-
 const RouteSettings& RouteOfTask(const AttemptTask& task) {
   return task.policy->RouteFor(task.destination, task.mailer.sender);
 }
 
 }  // namespace
-
-HopFailure HopFailureOf(const smtp::RecipientOutcome& failure, const RouteSettings& route) {
-  using enum HopFailure;
-  const bool is_temporary = failure.outcome == smtp::OutcomeClass::kTemporary;
-  if (!is_temporary && failure.outcome != smtp::OutcomeClass::kPermanent) return kNo;
-  const bool is_configured = route.kind != NextHopKind::kMx;
-  if (failure.phase < smtp::Phase::kMail)
-    return failure.about > smtp::About::kRecipient && (is_temporary || is_configured) ? kYes : kNo;
-  if (!is_configured) return kNo;
-  if (failure.answer.from_remote) return HopFailureOfReply(failure, route);
-  return is_temporary && failure.about == smtp::About::kHost ? kYes : kNo;
-}
 
 bool RouteFallbacks::AddEvidence(const AttemptTask& task, const PausedMail& scope) {
   const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();

@@ -27,11 +27,6 @@
 
 namespace holdfast::node {
 
-// Whether a failure shows that the route's next hop takes no mail from us now. kPerhaps: it may as
-// well concern one message or address, so only the same for several mailboxes counts.
-enum class HopFailure { kNo, kPerhaps, kYes };
-HopFailure HopFailureOf(const smtp::RecipientOutcome& failure, const RouteSettings& route);
-
 class RouteFallbacks {
  public:
   struct Parts : NodeEnv {

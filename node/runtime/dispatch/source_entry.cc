@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "node/config/stream_settings.h"
+#include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/pools/pools.h"
 #include "node/outbound/pools/shared_addresses.h"
@@ -23,30 +24,9 @@ constexpr absl::Duration kFailedTunnelAvoided = absl::Hours(1);
 constexpr size_t kSlotsRememberedMax = 10'000;
 constexpr size_t kRestrictionReasonBytesMax = 300;
 
-SourceVerdict SourceVerdictOf(const smtp::RecipientOutcome& one) {
-  using smtp::About;
-  if (one.outcome == smtp::OutcomeClass::kDelivered) return SourceVerdict::kAccepted;
-  if (one.outcome == smtp::OutcomeClass::kNotAttempted) return SourceVerdict::kNeutral;
-  if (!one.answer.from_remote) {
-    const bool is_early = one.phase >= smtp::Phase::kConnect && one.phase <= smtp::Phase::kEhlo;
-    return is_early ? SourceVerdict::kUnreached : SourceVerdict::kNeutral;
-  }
-  if (one.about == About::kPace) return SourceVerdict::kThrottled;
-  const smtp::ReplyCause cause = one.answer.meaning.cause;
-  if (cause == smtp::ReplyCause::kGreylisting) return SourceVerdict::kNeutral;
-  if (cause == smtp::ReplyCause::kSpf) return SourceVerdict::kNotForMail;
-  if (one.about == About::kAddress) {
-    // The receiver's other domains still accept this address.
-    if (one.answer.meaning.scope == smtp::ReplyScope::kDomain) return SourceVerdict::kNotForMail;
-    return one.answer.code >= 500 ? SourceVerdict::kBlocked : SourceVerdict::kDeferred;
-  }
-  const bool is_closed = one.about == About::kHost && one.outcome == smtp::OutcomeClass::kTemporary;
-  return is_closed ? SourceVerdict::kDeferred : SourceVerdict::kNeutral;
-}
-
 // The verdict of the whole attempt, and the reply that it rests on.
-std::pair<SourceVerdict, std::string> SourceVerdictOf(const AttemptReport& report,
-                                                      bool tunnel_failed) {
+std::pair<SourceVerdict, std::string> SourceVerdictOfAttempt(const AttemptReport& report,
+                                                             bool tunnel_failed) {
   std::pair<SourceVerdict, std::string> found{SourceVerdict::kNeutral, ""};
   for (const smtp::RecipientOutcome& one : report.outcomes) {
     // Mail in doubt may have arrived, so it is not repeated at once.
@@ -76,14 +56,6 @@ std::string ReceiverName(const PolicySnapshot& policy, const std::string& destin
                          const NextHopSite& site) {
   const std::optional<queue::NextHopLimits> place = PlaceOf(policy, destination, site);
   return place ? std::string(place->key.name()) : site.Name();
-}
-
-// Sending such mail from another node would only spread the damage to its reputation.
-bool IsAboutWhatWeSend(const smtp::RecipientOutcome& one) {
-  const smtp::ReplyMeaning& meaning = one.answer.meaning;
-  return meaning.cause == smtp::ReplyCause::kContent ||
-         meaning.cause == smtp::ReplyCause::kReputation ||
-         (meaning.cause == smtp::ReplyCause::kClientAddress && !meaning.certain);
 }
 
 }  // namespace
@@ -374,7 +346,7 @@ SourceFacts SourceEntry::Observe(const AttemptTask& task, const AttemptReport& r
   Source& source = *task.source;
   if (!source.is_shaped() || report.not_sent || report.waits_for_next_hop) return {};
   const bool tunnel_failed = TunnelFailed(source, source.chosen);
-  auto [verdict, reply] = SourceVerdictOf(report, tunnel_failed);
+  auto [verdict, reply] = SourceVerdictOfAttempt(report, tunnel_failed);
   const bool is_blocked = verdict == SourceVerdict::kBlocked;
   const bool stays = source.request.pool.empty() &&
                      std::all_of(report.outcomes.begin(), report.outcomes.end(), IsAboutWhatWeSend);

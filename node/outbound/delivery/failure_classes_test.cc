@@ -1,7 +1,7 @@
-#include "node/runtime/dispatch/route_fallbacks.h"
 
 #include <gtest/gtest.h>
 
+#include "node/outbound/delivery/failure_classes.h"
 #include "smtp/client/answer.h"
 #include "smtp/client/refusal.h"
 
@@ -27,7 +27,7 @@ HopFailure FailureOfLine(smtp::Phase phase, std::string_view line,
   return HopFailureOf(failure, route);
 }
 
-TEST(RouteFallbacksTest, AFaultOfTheProviderOrOfOurAccountCallsForIt) {
+TEST(HopFailureTest, AFaultOfTheProviderOrOfOurAccountCallsForIt) {
   using enum smtp::Phase;
   for (const auto& [phase, reply] :
        {std::pair(kGreeting, "554 No service"),
@@ -44,7 +44,7 @@ TEST(RouteFallbacksTest, AFaultOfTheProviderOrOfOurAccountCallsForIt) {
   }
 }
 
-TEST(RouteFallbacksTest, AReplyThatMayConcernOneMessageNeedsMoreEvidence) {
+TEST(HopFailureTest, AReplyThatMayConcernOneMessageNeedsMoreEvidence) {
   using enum smtp::Phase;
   for (const auto& [phase, reply] : {std::pair(kRcpt, "554 5.7.1 Relay access denied"),
                                      {kMail, "550 No"},
@@ -53,7 +53,7 @@ TEST(RouteFallbacksTest, AReplyThatMayConcernOneMessageNeedsMoreEvidence) {
     EXPECT_EQ(FailureOfLine(phase, reply), HopFailure::kPerhaps) << reply;
 }
 
-TEST(RouteFallbacksTest, ARefusedRecipientSenderOrMessageDoesNot) {
+TEST(HopFailureTest, ARefusedRecipientSenderOrMessageDoesNot) {
   using enum smtp::Phase;
   for (const auto& [phase, reply] :
        {std::pair(kRcpt, "550 5.1.1 No such user"),
