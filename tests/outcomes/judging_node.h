@@ -80,10 +80,11 @@ class JudgingNode {
     unit.add_recipients();
     std::string results;
     for (int i = 0;
-         i < (local == "last" ? 5 : 3) && results.find_first_of("BF") == std::string::npos; ++i) {
+         i < (local == "last" ? 5 : 3) && results.find_first_of("BbF") == std::string::npos; ++i) {
       Advance(i < 3 ? absl::Milliseconds(100) : absl::Hours(i == 3 ? 2 : 24 * 100));
       results += " " + Attempt(local, failure, view, /*is_expired=*/i == 4);
       if (i == 0 && proves_path) Deliver(view);
+      if (scenario_.ticks) judge_.evidence().Tick();
       if (scenario_.ticks) fallbacks_.Tick();
       Commit();
     }
@@ -182,11 +183,7 @@ class JudgingNode {
     return task;
   }
 
-  std::string Attempt(const std::string& local, const smtp::RecipientOutcome& failure,
-                      queue::MessageView& view, bool is_expired) {
-    AttemptTask task = TaskOf(local, view);
-    if (task.policy->RouteFor(destination_).is_fallback) return "F";
-    if (!sources_.Prepare(task)) return "W";
+  AttemptReport Hear(const AttemptTask& task, const smtp::RecipientOutcome& failure) {
     AttemptReport heard;
     heard.started = heard.ended = clock_.Now();
     heard.outcomes = {failure};
@@ -202,14 +199,24 @@ class JudgingNode {
     if (scenario_.peers_succeed)
       same.mutable_probe()->set_phase(static_cast<uint32_t>(smtp::Phase::kData));
     while (!peers_.calls.empty()) peers_.Answer(same);
+    return heard;
+  }
 
+  std::string Attempt(const std::string& local, const smtp::RecipientOutcome& failure,
+                      queue::MessageView& view, bool is_expired) {
+    AttemptTask task = TaskOf(local, view);
+    if (task.policy->RouteFor(destination_).is_fallback) return "F";
+    const auto instead = task.attempts_before > 0 ? judge_.Prepare(task, view) : std::nullopt;
+    if (instead && !instead->is_replayed) return "-";
+    if (!instead && !sources_.Prepare(task)) return "W";
+    const AttemptReport heard = instead ? *instead : Hear(task, failure);
     const AttemptVerdict verdict =
         judge_.Judge(task, view, tables_.level.agreed(), judge_.Observe(task, heard));
 
     const std::optional<OutcomeRule> rule = verdict.recipients[0].rule;
     if (rule && std::ranges::count(rules_, RuleName(*rule)) == 0) rules_.push_back(RuleName(*rule));
     const AttemptReport& report = verdict.report;
-    if (report.HasOutcome(smtp::OutcomeClass::kPermanent)) return "B";
+    if (report.HasOutcome(smtp::OutcomeClass::kPermanent)) return instead ? "b" : "B";
     queue::rows::UnitRow& unit = view.units[0].row;
     if (task.source->outcome) *unit.mutable_sources() = task.source->outcome->history();
     if (verdict.history) *unit.mutable_sources() = *verdict.history;
@@ -263,8 +270,8 @@ class JudgingNode {
   ProviderAuthGate logins_{clock_, nullptr, nullptr};
   RouteFallbacks fallbacks_{
       {env_, runner_, logins_, outbound_, successes_, [](GroupId, const auto&) {}}};
-  AttemptJudge judge_{
-      {env_, next_hops_, successes_, sources_, paths_, outbound_, fallbacks_, &outages_}};
+  AttemptJudge judge_{{env_, next_hops_, successes_, sources_, paths_, outbound_, fallbacks_,
+                       &outages_, [](GroupId, const auto&) {}}};
 };
 
 }  // namespace holdfast::node

@@ -28,6 +28,7 @@ constexpr char kLegend[] =
 #   X  expires        W  waits for an address
 #   >  moves          +  its expiry is postponed
 #   F  takes the fallback
+#   -  is not attempted while it waits for evidence        b  then bounces without an attempt
 # Columns: the first such message; one after 25 others, which may have begun a pause; both again for
 # mail in a pool. "=" repeats the previous column. The rules that decided follow, in their order.
 # In this first part, a reply rule gives each cause.
@@ -209,14 +210,11 @@ std::string ClassesOf(const smtp::RecipientOutcome& one, bool configured) {
       {"AboutAddress", IsAboutAddress(one)},
       {"WiderFault", SuggestsWiderFault(one, configured)},
       {"RefusesRelayOrSender", RefusesRelayOrSender(one)},
-      {"NamesMessageOrSender", NamesMessageOrSender(meaning)},
-      {"CountsInSeries", CountsInSeries(one, configured)},
-      {"MayRefuseAccount", MayRefuseAccount(one)},
+      {"Conclusive", IsConclusive(one)},
       {"ConfigurationFault", configured && IsConfigurationFault(meaning, /*passed_spf=*/true)},
       {format("Source={}", kSourceVerdicts[source]), source != 0},
       {"AboutWhatWeSend", IsAboutWhatWeSend(one)},
-      {"HopFailure", HopFailureOf(one, route) == HopFailure::kYes},
-      {"HopFailure=perhaps", HopFailureOf(one, route) == HopFailure::kPerhaps},
+      {"HopFailure", IsHopFailure(one, route)},
       {"OrdinaryRefusal", IsOrdinaryRefusal(meaning.cause)},
       {"NeedsGuard", NeedsGuard(one)}};
   std::string names;

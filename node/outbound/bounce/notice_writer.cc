@@ -111,6 +111,7 @@ std::vector<MadeNotice> NoticeWriter::Make(const queue::MessageView& message,
     subject.cause = fact.cause;
     subject.address = recipient.address();
     subject.delay_notice_always =
+        fact.needs_no_notify ||
         policy.DestinationFor(recipient.destination()).retry.delay_notice_always;
   }
   const queue::NoticePlan plan = queue::NoticesFor(question);

@@ -41,6 +41,7 @@ struct NoticeFact {
   queue::Verdict verdict = queue::Verdict::kAnswered;
   absl::Time retry_until = absl::InfinitePast();  // Of a delay.
   smtp::ReplyStage stage = smtp::ReplyStage::kUnknown;
+  bool needs_no_notify = false;  // A delay is also reported if NOTIFY is absent.
 };
 
 class NoticeWriter {

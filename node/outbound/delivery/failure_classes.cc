@@ -6,29 +6,6 @@ namespace {
 using smtp::OutcomeClass;
 using smtp::ReplyCause;
 
-// For a reply to MAIL or a later command.
-HopFailure HopFailureOfReply(const smtp::RecipientOutcome& failure, const RouteSettings& route) {
-  using enum HopFailure;
-  using enum smtp::ReplyCause;
-  const smtp::ReplyMeaning& meaning = failure.answer.meaning;
-  const bool is_provider = route.pattern == "*" && !route.lmtp;
-  if (failure.answer.code == 421 || (meaning.rule && meaning.wait > absl::ZeroDuration()))
-    return kYes;
-  for (const smtp::ReplyCause cause : {kRate, kSession, kUnencrypted, kClientAddress}) {
-    if (meaning.IsCertainly(cause)) return kYes;
-  }
-  if (meaning.cause == kAccount) return meaning.rule ? kYes : kPerhaps;
-  if (meaning.IsCertainly(kRelaying)) return is_provider ? kPerhaps : kNo;
-  const bool is_at_mail = failure.phase == smtp::Phase::kMail;
-  if (failure.phase == smtp::Phase::kRcpt || (!is_at_mail && !is_provider)) return kNo;
-  // A provider does not have the recipient's mailbox, so it speaks of ours.
-  const smtp::ReplyCause said = meaning.row == nullptr ? kUnknown : meaning.row->cause;
-  if (said == kMailboxDisabled || (said == kMailboxFull && (is_at_mail || route.login)))
-    return is_provider ? kYes : kPerhaps;
-  const bool may_be_ours = meaning.cause == kServer || said == kMailboxFull;
-  return meaning.certain && !may_be_ours ? kNo : kPerhaps;
-}
-
 }  // namespace
 
 bool RefusesAddress(const smtp::RecipientOutcome& outcome) {
@@ -120,21 +97,10 @@ bool SuggestsWiderFault(const smtp::RecipientOutcome& refusal, bool configured) 
          (refusal.about == smtp::About::kAddress && refusal.phase == smtp::Phase::kMail);
 }
 
-bool NamesMessageOrSender(const smtp::ReplyMeaning& meaning) {
-  return meaning.IsCertainly(ReplyCause::kContent) || meaning.IsCertainly(ReplyCause::kSender);
-}
-
-bool CountsInSeries(const smtp::RecipientOutcome& one, bool configured) {
-  const smtp::ReplyMeaning& meaning = one.answer.meaning;
-  return one.outcome == OutcomeClass::kPermanent && one.answer.from_remote &&
-         one.phase >= smtp::Phase::kMail && !meaning.rule && meaning.cause != ReplyCause::kSize &&
-         meaning.cause != ReplyCause::kNoSuchRecipient && !SuggestsWiderFault(one, configured) &&
-         !IsUnrecognized(one);
-}
-
-bool MayRefuseAccount(const smtp::RecipientOutcome& refusal) {
-  return CountsInSeries(refusal, /*configured=*/true) && refusal.phase != smtp::Phase::kRcpt &&
-         !NamesMessageOrSender(refusal.answer.meaning);
+bool IsConclusive(const smtp::RecipientOutcome& one) {
+  return one.outcome == OutcomeClass::kPermanent && one.phase >= smtp::Phase::kMail &&
+         (one.answer.meaning.IsCertainly(ReplyCause::kNoSuchRecipient) ||
+          one.answer.meaning.IsCertainly(ReplyCause::kSize));
 }
 
 bool IsConfigurationFault(const smtp::ReplyMeaning& meaning, bool passed_spf) {
@@ -171,16 +137,27 @@ bool IsAboutWhatWeSend(const smtp::RecipientOutcome& one) {
          (meaning.cause == smtp::ReplyCause::kClientAddress && !meaning.certain);
 }
 
-HopFailure HopFailureOf(const smtp::RecipientOutcome& failure, const RouteSettings& route) {
-  using enum HopFailure;
-  const bool is_temporary = failure.outcome == smtp::OutcomeClass::kTemporary;
-  if (!is_temporary && failure.outcome != smtp::OutcomeClass::kPermanent) return kNo;
+bool IsHopFailure(const smtp::RecipientOutcome& failure, const RouteSettings& route) {
+  using enum smtp::ReplyCause;
+  const bool is_temporary = failure.outcome == OutcomeClass::kTemporary;
+  if (!is_temporary && failure.outcome != OutcomeClass::kPermanent) return false;
   const bool is_configured = route.kind != NextHopKind::kMx;
   if (failure.phase < smtp::Phase::kMail)
-    return failure.about > smtp::About::kRecipient && (is_temporary || is_configured) ? kYes : kNo;
-  if (!is_configured) return kNo;
-  if (failure.answer.from_remote) return HopFailureOfReply(failure, route);
-  return is_temporary && failure.about == smtp::About::kHost ? kYes : kNo;
+    return failure.about > smtp::About::kRecipient && (is_temporary || is_configured);
+  if (!is_configured) return false;
+  if (!failure.answer.from_remote) return is_temporary && failure.about == smtp::About::kHost;
+  const smtp::ReplyMeaning& meaning = failure.answer.meaning;
+  if (failure.answer.code == 421 ||
+      (meaning.rule && (meaning.wait > absl::ZeroDuration() || meaning.cause == kAccount)))
+    return true;
+  for (const ReplyCause cause : {kRate, kSession, kUnencrypted, kClientAddress}) {
+    if (meaning.IsCertainly(cause)) return true;
+  }
+  if (failure.phase == smtp::Phase::kRcpt || route.pattern != "*" || route.lmtp) return false;
+  // A provider does not have the recipient's mailbox, so it speaks of ours.
+  const ReplyCause said = meaning.row == nullptr ? kUnknown : meaning.row->cause;
+  return said == kMailboxDisabled ||
+         (said == kMailboxFull && (failure.phase == smtp::Phase::kMail || route.login));
 }
 
 bool IsOrdinaryRefusal(smtp::ReplyCause cause) {

@@ -62,11 +62,8 @@ bool IsAboutAddress(const smtp::RecipientOutcome& one);
 bool SuggestsWiderFault(const smtp::RecipientOutcome& refusal, bool configured);
 // The same below feature level 4, where only permanent refusals count.
 bool RefusesRelayOrSender(const smtp::RecipientOutcome& one);
-bool NamesMessageOrSender(const smtp::ReplyMeaning& meaning);
-// A permanent refusal that has no evidence of its own, and no certain cause in one message.
-bool CountsInSeries(const smtp::RecipientOutcome& one, bool configured);
-// Whether a smarthost may mean our account with it, although the words do not say so.
-bool MayRefuseAccount(const smtp::RecipientOutcome& refusal);
+// It certainly means an unknown recipient or an oversized message, and needs no further evidence.
+bool IsConclusive(const smtp::RecipientOutcome& one);
 // For a reply of a configured next hop. `passed_spf`: the sender passed SPF on arrival.
 bool IsConfigurationFault(const smtp::ReplyMeaning& meaning, bool passed_spf);
 
@@ -75,10 +72,8 @@ bool IsConfigurationFault(const smtp::ReplyMeaning& meaning, bool passed_spf);
 SourceVerdict SourceVerdictOf(const smtp::RecipientOutcome& one);
 // Sending such mail from another node would only spread the damage to its reputation.
 bool IsAboutWhatWeSend(const smtp::RecipientOutcome& one);
-// Whether a failure shows that the route's next hop takes no mail from us now. kPerhaps: it may as
-// well concern one message or address, so only the same for several mailboxes counts.
-enum class HopFailure { kNo, kPerhaps, kYes };
-HopFailure HopFailureOf(const smtp::RecipientOutcome& failure, const RouteSettings& route);
+// Whether one such failure shows that the route's next hop takes no mail from us now.
+bool IsHopFailure(const smtp::RecipientOutcome& failure, const RouteSettings& route);
 
 // What the primary of a hosted domain is believed at once.
 

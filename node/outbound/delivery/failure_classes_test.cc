@@ -8,8 +8,8 @@
 namespace holdfast::node {
 namespace {
 
-HopFailure FailureOfLine(smtp::Phase phase, std::string_view line,
-                         NextHopKind kind = NextHopKind::kHost) {
+bool FailureOfLine(smtp::Phase phase, std::string_view line,
+                   NextHopKind kind = NextHopKind::kHost) {
   RouteSettings route;
   route.pattern = "*";
   route.kind = kind;
@@ -24,7 +24,7 @@ HopFailure FailureOfLine(smtp::Phase phase, std::string_view line,
   const smtp::Refusal refusal = smtp::JudgeRefusal(phase, failure.answer, {});
   failure.outcome = refusal.outcome;
   failure.about = refusal.about;
-  return HopFailureOf(failure, route);
+  return IsHopFailure(failure, route);
 }
 
 TEST(HopFailureTest, AFaultOfTheProviderOrOfOurAccountCallsForIt) {
@@ -38,9 +38,8 @@ TEST(HopFailureTest, AFaultOfTheProviderOrOfOurAccountCallsForIt) {
         {kRcpt, "550 5.7.1 Sending quota exceeded"},
         {kFinalDot, "550 5.7.705 Access denied, tenant has exceeded threshold"},
         {kFinalDot, "550 5.7.1 Your account has been disabled"}}) {
-    EXPECT_EQ(FailureOfLine(phase, reply), HopFailure::kYes) << reply;
-    EXPECT_EQ(FailureOfLine(phase, reply, NextHopKind::kMx) == HopFailure::kYes, phase == kGreeting)
-        << reply;
+    EXPECT_TRUE(FailureOfLine(phase, reply)) << reply;
+    EXPECT_EQ(FailureOfLine(phase, reply, NextHopKind::kMx), phase == kGreeting) << reply;
   }
 }
 
@@ -50,7 +49,7 @@ TEST(HopFailureTest, AReplyThatMayConcernOneMessageNeedsMoreEvidence) {
                                      {kMail, "550 No"},
                                      {kFinalDot, "552 5.2.2 Mailbox over quota"},
                                      {kFinalDot, "451 4.3.0 Internal error"}})
-    EXPECT_EQ(FailureOfLine(phase, reply), HopFailure::kPerhaps) << reply;
+    EXPECT_FALSE(FailureOfLine(phase, reply)) << reply;
 }
 
 TEST(HopFailureTest, ARefusedRecipientSenderOrMessageDoesNot) {
@@ -62,7 +61,7 @@ TEST(HopFailureTest, ARefusedRecipientSenderOrMessageDoesNot) {
         {kMail, "553 5.7.1 Sender address rejected: not owned by user"},
         {kMail, "552 5.3.4 Message too large"},
         {kFinalDot, "554 5.7.1 Rejected as spam"}}) {
-    EXPECT_EQ(FailureOfLine(phase, reply), HopFailure::kNo) << reply;
+    EXPECT_FALSE(FailureOfLine(phase, reply)) << reply;
   }
 }
 

@@ -24,6 +24,7 @@ struct WideFacts {
   bool ran_out_of_addresses = false;  // With this attempt.
   bool is_paused = false;             // A pause for this cause covers the mail, or is about to.
   bool is_suspected = false;          // Neither a delivery nor time has refuted the wider fault.
+  bool is_narrowed = false;           // As in LoggedRefusal.
 };
 
 // From SourceEntry and PathMonitor: what the attempt says about its source address.
@@ -58,12 +59,22 @@ struct Unconfirmed {
   bool is_refuted = false;  // Another node gets further.
 };
 
+// From UnprovenMail: nothing shows yet that the path works on which the mail was refused.
+struct UnprovenFacts {
+  absl::Time since;                         // The first refusal.
+  absl::Time until = absl::InfinitePast();  // Not set during a pause.
+  absl::Duration wait = {};
+  bool moves = false;  // Its source address is paused.
+  bool postpones_expiry = false;
+};
+
 struct RecipientFacts {
   bool dsn_withheld = false;
   bool is_open_elsewhere = false;
   PrimaryDoubt doubt = {};
   std::optional<Unconfirmed> unconfirmed = std::nullopt;
   bool calls_for_fallback = false;
+  bool is_unproven = false;
 };
 
 struct AttemptFacts {
@@ -76,7 +87,7 @@ struct AttemptFacts {
   // The failure says nothing about the destination, whose other mail need not wait.
   bool SparesDestination() const {
     return (wide && wide->moves) || source.is_stalled || source.concerns_only_address ||
-           has_switched_route;
+           has_switched_route || (unproven && unproven->moves);
   }
 
   const AttemptReport& report;             // Outlives this.
@@ -90,6 +101,7 @@ struct AttemptFacts {
   // The deadline that the rule known_domain set at the last attempt, if it did.
   std::optional<absl::Time> domain_awaited_until = std::nullopt;
   std::optional<WideFacts> wide;
+  std::optional<UnprovenFacts> unproven;
   SourceFacts source;
   bool has_untested_pause = false;  // From DestinationAutoPause.
   std::optional<ExpiryDelay> expiry_delay;

@@ -1,5 +1,6 @@
 #include "node/outbound/reputation/first_attempt.h"
 
+#include "node/outbound/reputation/unproven_mail.h"
 #include "node/outbound/reputation/wide_refusals.h"
 #include "node/replication/peers/peers.h"
 
@@ -33,6 +34,8 @@ FirstRuling JudgeFirstAttempt(const NodeEnv& env, const RouteSettings& route,
   const bool can_bounce = Decide(facts).recipients.front().rule == OutcomeRule::kPermanent;
   RecentSuccesses successes;
   facts.wide = WideRefusals(env, path_of, successes).Observe(task, report);
+  PathEvidence evidence({env, path_of});
+  UnprovenMail(env.clock, evidence).AddFacts(task, {}, &facts);
   return {*Decide(facts).recipients.front().rule, can_bounce};
 }
 

@@ -37,8 +37,9 @@ using PathLookup = std::function<MailPath(const AttemptTask&)>;
 // "@shop.example", or "<>".
 std::string SenderDomainOf(std::string_view reverse_path);
 
-// Whether the attempt has delivered to somebody other than postmaster or a similar role. Servers
-// accept those even from blocked clients, and without their list of users.
+// Servers accept postmaster and the like even from blocked clients, or without a list of users.
+bool IsRoleAddress(std::string_view mailbox);
+// Whether the attempt has delivered to any other address.
 bool ShowsAcceptance(const AttemptTask& task, const AttemptReport& report);
 
 // The past and present records with a PauseTest that cover this mail from any source address.

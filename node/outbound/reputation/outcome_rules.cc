@@ -90,7 +90,7 @@ constexpr NamedRule kOutcomeRules[] = {
      "retried there until it expires, and never takes the fallback",
      [](const Ruling& on) {
        return on.facts.is_in_doubt_at_first_hop &&
-              (!on.is_permanent() || on.recipient.calls_for_fallback);
+              (!on.is_permanent() || on.recipient.calls_for_fallback || on.recipient.is_unproven);
      }},
     {OutcomeRule::kFallback, "fallback",
      "the first next hop of a route with a fallback is unreachable, refuses our account or is over "
@@ -124,8 +124,8 @@ constexpr NamedRule kOutcomeRules[] = {
        return !on.is_left_to_others();
      }},
     {OutcomeRule::kSuspectedFault, "suspected_fault",
-     "the source address, the sender's domain or the lack of TLS is refused, a smarthost may be "
-     "refusing our account, or a pause for the same cause has just ended",
+     "the source address, the sender's domain or the lack of TLS is refused, "
+     "or a pause for the same cause has just ended",
      "deferred until other mail of that sender domain is accepted there, or for an hour",
      [](const Ruling& on) {
        if (!on.is_wide() || !on.is_permanent() || on.facts.hosted) return false;
@@ -215,6 +215,22 @@ constexpr NamedRule kOutcomeRules[] = {
        on.WaitUnlessSet(on.recipient.unconfirmed->wait);
        // A refutation can last, so the next rule decides about that mail.
        on.result.postpones_expiry |= !on.recipient.unconfirmed->is_refuted;
+       return true;
+     }},
+    {OutcomeRule::kUnprovenPath, "unproven_path",
+     "a host refuses the mail, and its path has accepted no other mail since",
+     "deferred until other mail shows that the path works, or for an hour without a pause",
+     [](const Ruling& on) {
+       if (!on.recipient.is_unproven) return false;
+       const UnprovenFacts& unproven = *on.facts.unproven;
+       if (unproven.moves) on.result.wait = kRetryAtOnce;
+       if (on.verdict.rule) return false;
+       // The rules for pauses and faults may have set a wait without claiming the recipient.
+       if (on.facts.report.wait == absl::ZeroDuration() && !on.facts.SparesDestination() &&
+           !on.facts.report.HasOutcome(smtp::OutcomeClass::kInDoubt))
+         on.result.wait = unproven.wait;
+       on.result.postpones_expiry |= unproven.postpones_expiry;
+       on.verdict.final_after = unproven.until;
        return true;
      }},
     {OutcomeRule::kSecondNode, "second_node",

@@ -40,6 +40,7 @@ enum class OutcomeRule : uint8_t {
   kOtherHost,
   kKnownDomain,
   kUnconfirmed,
+  kUnprovenPath,
   kSecondNode,
   kPathFailure,
   kTemporary,

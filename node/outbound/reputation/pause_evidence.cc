@@ -5,6 +5,7 @@
 #include "base/crc32c.h"
 #include "node/outbound/pools/source.h"
 #include "node/outbound/reputation/mail_path.h"
+#include "node/outbound/reputation/outcome_rules.h"
 
 namespace holdfast::node {
 namespace {
@@ -35,10 +36,15 @@ void AddToEvidence(const RefusedMail& mail, PauseTest* test) {
   }
 }
 
+bool WasRefusedOnPath(const AttemptTask& task) {
+  return task.last_rule == RuleName(OutcomeRule::kUnprovenPath);
+}
+
 uint32_t DifferencesFromEvidence(const AttemptTask& task, const PauseTest& test) {
   const RefusedMail mail = RefusedMailOf(task);
   // Other nodes' refusals are only in the rows of their mail.
-  const bool was_refused = task.source && task.source->history.settled();
+  const bool was_refused =
+      (task.source && task.source->history.settled()) || WasRefusedOnPath(task);
   if (was_refused || IsInEvidence(test, MailboxAndSender(mail))) return 0;
   return kDifferencesMax - IsInEvidence(test, mail.destination) - IsInEvidence(test, mail.sender);
 }

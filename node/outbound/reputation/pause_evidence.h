@@ -23,6 +23,8 @@ RefusedMail RefusedMailOf(const AttemptTask& task);
 
 void AddToEvidence(const RefusedMail& mail, PauseTest* test);
 
+// Whether the mail waits for evidence that its path works (unproven_mail.h).
+bool WasRefusedOnPath(const AttemptTask& task);
 // In how many of mailbox, domain and sender the mail differs. 0: it is within the evidence.
 inline constexpr uint32_t kDifferencesMax = 3;
 uint32_t DifferencesFromEvidence(const AttemptTask& task, const PauseTest& test);

@@ -216,9 +216,10 @@ void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
       pause_store_.Update(next);
     } else if (delivered || IsInconclusive(report, next)) {
       // An unclear reply may be the same fault in other words.
-      const bool is_clear = delivered || report.not_sent || report.outcomes.empty() ||
-                            (report.HasOutcome(smtp::OutcomeClass::kPermanent) &&
-                             report.outcomes.front().answer.meaning.certain);
+      const bool is_clear =
+          delivered || report.not_sent || report.outcomes.empty() ||
+          (report.HasOutcome(smtp::OutcomeClass::kPermanent) &&
+           report.outcomes.front().answer.meaning.certain && !WasRefusedOnPath(task));
       pause_store_.Update(WithTrialAt(next, now + (is_clear ? kRepeatAfter : next.test->interval)));
     } else if (is_refused) {
       pause_store_.Update(next);
@@ -312,8 +313,13 @@ void PauseTrials::Tidy(const PolicySnapshot& policy) {
     if (!pause.test || pause.test->route.empty() || changes >= kUpkeepChangesMax) continue;
     const PauseTest& test = *pause.test;
     if (!pause.Holds(now)) continue;
-    if (test.route !=
-        BackoffKey(policy.RouteFor(test.destination, test.sender), test.destination)) {
+    // An MX host's other domains stay paused when this one takes its fallback.
+    const RouteSettings& first = policy.FirstRouteFor(test.destination, test.sender);
+    const bool is_of_mx_host = first.kind == NextHopKind::kMx &&
+                               pause.mail.kind == PausedKind::kNextHop && !pause.mail.is_fault &&
+                               test.route == BackoffKey(first, test.destination);
+    if (!is_of_mx_host && test.route != BackoffKey(policy.RouteFor(test.destination, test.sender),
+                                                   test.destination)) {
       changes += pause_store_.End(pause, "the route has changed");
     } else if (!policy.settings().pause_when_refused && !pause.mail.is_fault) {
       changes += pause_store_.End(pause, "the policy has turned automatic pauses off");

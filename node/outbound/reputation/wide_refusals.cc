@@ -12,9 +12,9 @@
 #include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/limits/destination_limits.h"
-#include "node/outbound/limits/route_selector.h"
 #include "node/outbound/pools/source.h"
 #include "node/outbound/reputation/pause_evidence.h"
+#include "node/outbound/reputation/refusal_pause.h"
 
 namespace holdfast::node {
 namespace {
@@ -26,14 +26,8 @@ constexpr int kNodesPerMessageMax = 2;
 constexpr int kPoolAddressesPerMessageMax = 4;
 // After that a pause needs new evidence, so that one odd mailbox cannot keep restoring it.
 constexpr uint32_t kRestorationsMax = 2;
-// A few bad domains can pause a whole next hop, so its other mail is tried soon.
-constexpr uint32_t kQuickTrialsOfNextHop = 8;
-constexpr size_t kEvidenceReplyBytesMax = 300;
 // A filter that refuses part of a mailing also produces short series.
 constexpr size_t kBulkRefusalsToPause = 20;
-
-// What a series of refusals without a delivery says, if one of them concerns only its message.
-enum class RefusalSeries { kNothing, kNextHopFails, kBulkMailIsRefused };
 
 bool IsForRefusals(const Pause& pause) { return !pause.mail.is_fault && !pause.is_path_fault(); }
 
@@ -113,11 +107,22 @@ struct WideRefusals::Case {
   const RouteSettings& Route() const {
     return task.policy->RouteFor(task.destination, task.mailer.sender);
   }
-  RefusalSeries SeriesOf(const smtp::RecipientOutcome& one) const;
-  // It may be about our account, and then the smarthost would refuse the DSN too.
-  bool IsUnclearAtSmarthost(const smtp::RecipientOutcome& one) const {
-    return SeriesOf(one) == RefusalSeries::kNextHopFails && Route().pattern == "*" &&
-           MayRefuseAccount(one);
+  // The content of bulk mail, for a cause that has no evidence of its own.
+  bool RefusesBulkMail(const smtp::RecipientOutcome& one) const {
+    const smtp::ReplyMeaning& meaning = one.answer.meaning;
+    return narrows_pauses && !hosted && task.mailer.subqueue.bulk &&
+           one.outcome == OutcomeClass::kPermanent && one.answer.from_remote &&
+           one.phase > smtp::Phase::kRcpt && meaning.scope != smtp::ReplyScope::kMailbox &&
+           !meaning.rule && meaning.cause != ReplyCause::kSize &&
+           !SuggestsWiderFault(one, configured) && !(path.pooled && IsAboutAddress(one));
+  }
+  // PathEvidence decides what other refusals mean after the pause of a route's whole next hop.
+  bool IsOnProbation(const Pause& pause) const {
+    const bool is_of_path = narrows_pauses && configured && pause.mail.stops_mail() &&
+                            (pause.mail.kind == PausedKind::kNextHop || pause.mail.place == "*");
+    return pause.IsOnProbation(now) &&
+           (!is_of_path ||
+            std::ranges::any_of(report.outcomes, [this](const auto& one) { return IsWide(one); }));
   }
   bool AcceptsOtherSenders() const {
     return HasPause([this](const Pause& pause) {
@@ -137,22 +142,8 @@ struct WideRefusals::Case {
   }
 };
 
-RefusalSeries WideRefusals::Case::SeriesOf(const smtp::RecipientOutcome& one) const {
-  using enum RefusalSeries;
-  const smtp::ReplyMeaning& meaning = one.answer.meaning;
-  if (!narrows_pauses || hosted || !CountsInSeries(one, configured) ||
-      (path.pooled && IsAboutAddress(one))) {
-    return kNothing;
-  }
-  const bool refuses_bulk = task.mailer.subqueue.bulk && one.phase > smtp::Phase::kRcpt &&
-                            meaning.scope != smtp::ReplyScope::kMailbox;
-  const bool speaks_for_hop = configured && Route().sender == Account() && !Route().lmtp;
-  if (refuses_bulk && (!speaks_for_hop || NamesMessageOrSender(meaning))) return kBulkMailIsRefused;
-  return speaks_for_hop ? kNextHopFails : kNothing;
-}
-
 int WideRefusals::Case::AddressesToTry(const smtp::RecipientOutcome& one) const {
-  if (SeriesOf(one) != RefusalSeries::kNothing) return 0;
+  if (RefusesBulkMail(one)) return 0;
   const ReplyCause cause = one.answer.meaning.cause;
   // Where probes can reproduce a refusal, they compare the nodes.
   if (!IsWide(one)) return PathFailureOf(one, task) ? 0 : kNodesPerMessageMax;
@@ -168,13 +159,7 @@ LoggedRefusal::Blames WideRefusals::Case::Blame(const smtp::RecipientOutcome& on
                                                 const command::SourceHistory& history,
                                                 bool is_weak) const {
   using enum LoggedRefusal::Blames;
-  const RefusalSeries series = SeriesOf(one);
-  if (series == RefusalSeries::kBulkMailIsRefused) return kOnlySender;
-  if (series == RefusalSeries::kNextHopFails) {
-    // A working provider may refuse the null sender.
-    const bool is_narrow = NamesMessageOrSender(one.answer.meaning) || task.mailer.sender.empty();
-    return is_narrow || AcceptsOtherSenders() ? kSender : kAllMail;
-  }
+  if (RefusesBulkMail(one)) return kOnlySender;
   const bool is_address = IsAboutAddress(one);
   // Unrecognized words may be about this node's address, unless another has had them too.
   if (!IsWide(one) && history.blocked().empty() && path.used == path.own &&
@@ -237,7 +222,7 @@ std::optional<WideFacts> WideRefusals::Observe(const AttemptTask& task,
     return facts;
   }
   for (size_t i = 0; i < report.outcomes.size(); ++i) {
-    if (of.SeriesOf(report.outcomes[i]) != RefusalSeries::kNothing) return ObserveRefusal(of, i);
+    if (of.RefusesBulkMail(report.outcomes[i])) return ObserveRefusal(of, i);
   }
   const bool is_moved = task.source && !task.source->is_local && !task.source->is_shaped();
   if (!is_moved || !report.destination_failed || report.outcomes.front().answer.from_remote) {
@@ -274,7 +259,8 @@ void WideRefusals::Move(const Case& of, int addresses_max, WideFacts* facts) {
     return true;
   };
   const std::vector<std::string> open = OpenAddresses(of.path, of.pauses, of.now);
-  const bool is_trial = of.task.source && !of.task.source->trial.empty();
+  const bool is_trial = of.task.source && !of.task.source->trial.empty() &&
+                        std::ranges::count(open, of.task.source->trial) == 0;
   const bool is_new = block(of.path.used);
   // Mail that has avoided this node's paused address has moved once already.
   if (std::count(open.begin(), open.end(), of.path.own) == 0) block(of.path.own);
@@ -304,13 +290,11 @@ std::optional<WideFacts> WideRefusals::ObserveRefusal(const Case& of, size_t pos
   if (history.first_refused_us() != 0) first = absl::FromUnixMicros(history.first_refused_us());
   const LoggedRefusal refusal = log_.Add(Describe(of, position, history), first);
   facts.is_paused = FollowEvidence(of, refusal);
-  const bool on_probation = of.HasPause([&](const Pause& pause) {
-    return pause.test->cause == cause && pause.IsOnProbation(of.now);
-  });
-  const bool doubts_hop = of.IsUnclearAtSmarthost(one) && !refusal.hop_works;
-  if (!is_wide && !doubts_hop && !facts.moves && !facts.is_paused && !on_probation)
-    return std::nullopt;
-  facts.is_suspected = on_probation || ((doubts_hop || !refusal.sender_works) &&
+  const bool on_probation = of.HasPause(
+      [&](const Pause& pause) { return pause.test->cause == cause && of.IsOnProbation(pause); });
+  facts.is_narrowed = refusal.is_narrowed;
+  if (!is_wide && !facts.moves && !facts.is_paused && !on_probation) return std::nullopt;
+  facts.is_suspected = on_probation || (!refusal.sender_works &&
                                         of.now < std::max(first, of.LastEnd()) + kDeferralMax);
   facts.ran_out_of_addresses = !was_settled && history.settled();
   return facts;
@@ -326,17 +310,14 @@ LoggedRefusal WideRefusals::Describe(const Case& of, size_t position,
   refusal.reply = EvidenceText(one.answer);
   const std::string& mailbox = of.task.recipients[position].recipient.mailbox;
   if (one.phase >= smtp::Phase::kRcpt) refusal.mailbox = mailbox;
-  const RefusalSeries series = of.SeriesOf(one);
-  // Such a series pauses nothing less than the next hop.
-  refusal.destination_works = refusal.sender_works = series == RefusalSeries::kNextHopFails;
+  const bool is_bulk = of.RefusesBulkMail(one);
   refusal.is_weak =
-      series != RefusalSeries::kNothing
-          ? one.phase == smtp::Phase::kRcpt
-          : !of.IsWide(one) && successes_.Last({.mailbox = mailbox}) == absl::InfinitePast();
+      !is_bulk && !of.IsWide(one) && successes_.Last({.mailbox = mailbox}) == absl::InfinitePast();
   const bool is_address = IsAboutAddress(one);
   refusal.hop_works = (is_address && one.answer.meaning.scope == smtp::ReplyScope::kDomain) ||
-                      (refusal.is_weak && !of.configured) || !of.IsFromPreferredHost();
-  if (is_address || of.path.pooled || series == RefusalSeries::kBulkMailIsRefused) {
+                      (refusal.is_weak && (!of.configured || of.narrows_pauses)) ||
+                      !of.IsFromPreferredHost();
+  if (is_address || of.path.pooled || is_bulk) {
     refusal.stream = mailer.subqueue.stream.empty() ? kNoStream : mailer.subqueue.stream;
   }
   refusal.blames = of.Blame(one, history, refusal.is_weak);
@@ -384,8 +365,8 @@ bool WideRefusals::FollowEvidence(const Case& of, const LoggedRefusal& refusal) 
         test.refused.empty() ||
         (!refusal.is_narrowed && (pause->mail.kind == PausedKind::kDestination ||
                                   test.last_trial.ends_with("@" + refusal.destination)));
-    if (is_same && is_like_trial && pause->IsOnProbation(of.now) &&
-        refusal.started >= pause->until && test.restorations < kRestorationsMax) {
+    if (is_same && is_like_trial && of.IsOnProbation(*pause) && refusal.started >= pause->until &&
+        test.restorations < kRestorationsMax) {
       restored = pause;
     }
   }
@@ -398,11 +379,14 @@ bool WideRefusals::FollowEvidence(const Case& of, const LoggedRefusal& refusal) 
     return true;
   }
   const std::optional<RefusalLog::Finding> found = log_.Explain(refusal, of.LastEnd());
-  const bool is_bulk = std::ranges::any_of(of.report.outcomes, [&of](const auto& one) {
-    return of.SeriesOf(one) == RefusalSeries::kBulkMailIsRefused;
-  });
+  const bool is_bulk = std::ranges::any_of(
+      of.report.outcomes, [&of](const auto& one) { return of.RefusesBulkMail(one); });
   if (!found || (is_bulk && found->messages < kBulkRefusalsToPause)) return is_paused;
   const PausedMail& mail = found->mail;
+  // A narrower pause would name the wrong cause.
+  const bool is_whole =
+      mail.stops_mail() && (mail.kind == PausedKind::kNextHop || mail.place == "*");
+  if (!is_whole && path_fails_ && path_fails_(of.task)) return is_paused;
   const std::string whose = mail.source + mail.sender;
   Begin(of, mail,
         format("the {} rejects all mail from {}: {} ({} messages in a row)",
@@ -427,23 +411,8 @@ void WideRefusals::Begin(const Case& of, const PausedMail& mail, const std::stri
   test.interval = is_fixed || mail.is_fault ? absl::ZeroDuration() : of.FirstInterval();
   test.destination = of.task.destination;
   test.sender = of.task.mailer.sender;
-  test.route =
-      BackoffKey(of.task.policy->RouteFor(test.destination, test.sender), test.destination);
   test.receiver = of.path.receiver;
-  if (!pause_store_.Begin(mail, duration, reason, test) || mail.is_fault) return;
-  if (mail.stops_mail()) {
-    Log(LogLevel::kError, "refused_everywhere",
-        {{"destination", mail.place},
-         {"sender", mail.is_everybodys() ? "*" : mail.sender},
-         {"reason", reason},
-         {"advice", "its mail stays queued until the cause is fixed; see: holdfast action list"}});
-    return;
-  }
-  Log(LogLevel::kError, "address_paused",
-      {{"address", mail.source},
-       {"receiver", test.receiver},
-       {"seconds", absl::ToInt64Seconds(is_fixed ? duration : test.interval)},
-       {"reason", reason}});
+  BeginRefusalPause(pause_store_, *of.task.policy, mail, duration, reason, std::move(test));
 }
 
 void WideRefusals::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,

@@ -28,8 +28,14 @@ class WideRefusals {
  public:
   static constexpr absl::Duration kDeferralMax = absl::Hours(1);
 
-  WideRefusals(const NodeEnv& env, PathLookup path_of, RecentSuccesses& successes)
-      : env_(env), path_of_(std::move(path_of)), pause_store_(env), successes_(successes) {}
+  // `path_fails`: whether PathEvidence suspects or has paused the whole path of an attempt.
+  WideRefusals(const NodeEnv& env, PathLookup path_of, RecentSuccesses& successes,
+               std::function<bool(const AttemptTask&)> path_fails = nullptr)
+      : env_(env),
+        path_of_(std::move(path_of)),
+        path_fails_(std::move(path_fails)),
+        pause_store_(env),
+        successes_(successes) {}
 
   // For every attempt. nullopt: nothing suggests a wider fault.
   std::optional<WideFacts> Observe(const AttemptTask& task, const AttemptReport& report);
@@ -55,6 +61,7 @@ class WideRefusals {
 
   const NodeEnv env_;
   const PathLookup path_of_;
+  const std::function<bool(const AttemptTask&)> path_fails_;
   PauseStore pause_store_;
   RecentSuccesses& successes_;
   RefusalLog log_{successes_};

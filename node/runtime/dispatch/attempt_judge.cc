@@ -8,6 +8,7 @@
 #include "node/outbound/bounce/expiry.h"
 #include "node/outbound/delivery/attempt_finding.h"
 #include "node/outbound/delivery/reply_rules.h"
+#include "node/outbound/limits/pause_lookup.h"
 #include "node/runtime/dispatch/path_monitor.h"
 #include "node/runtime/dispatch/source_entry.h"
 
@@ -17,10 +18,36 @@ AttemptJudge::AttemptJudge(const Parts& parts)
     : parts_(parts),
       path_of_(
           [&sources = parts.sources](const AttemptTask& task) { return sources.PathOf(task); }),
-      refusals_(parts, path_of_, parts.successes),
+      evidence_({parts, path_of_, parts.retry,
+                 std::bind_front(&RouteFallbacks::Divert, &parts.fallbacks)}),
+      refusals_(parts, path_of_, parts.successes,
+                [this](const AttemptTask& task) {
+                  const PathView view = evidence_.ViewOf(task);
+                  return view.kind >= HopKind::kMx &&
+                         (view.IsPaused() || evidence_.Suspicion(view));
+                }),
       trials_(parts, parts.next_hops, path_of_),
       untested_pauses_(parts),
       users_(parts) {}
+
+std::optional<AttemptReport> AttemptJudge::Prepare(AttemptTask& task,
+                                                   const queue::MessageView& message) {
+  if (task.tests_first_hop || trials_.IsTrial(task.attempt_id)) return std::nullopt;
+  return unproven_.Prepare(task, message.units[task.unit].row,
+                           IsExpired(task, message, parts_.clock.Now()));
+}
+
+void AttemptJudge::OnRecorded(const queue::AttemptRecorded& attempt,
+                              const queue::RecipientFinal& recipient) {
+  parts_.fallbacks.OnRecorded(attempt, recipient.message.sender);
+  parts_.paths.OnRecorded(attempt, recipient.message.bytes);
+  evidence_.OnRecorded(attempt, recipient);
+}
+
+void AttemptJudge::OnAsked(const queue::AttemptsAsked& asked) {
+  trials_.Hasten(asked.destination);
+  unproven_.Release(asked.key);
+}
 
 AttemptFacts AttemptJudge::Observe(const AttemptTask& task, const AttemptReport& report) {
   if (report.broken_at) parts_.sources.NoteEndpoint(report.broken_at->hop.endpoint.address);
@@ -28,6 +55,13 @@ AttemptFacts AttemptJudge::Observe(const AttemptTask& task, const AttemptReport&
   trials_.OnDone(task, report);
   if (report.login_failed) parts_.outbound.OnLoginFailed(task, report.not_sent_reason);
   AttemptFacts facts(report);
+  if (report.is_replayed) return facts;
+  if (report.HasOutcome(smtp::OutcomeClass::kDelivered)) {
+    evidence_.OnDelivery(task, report);
+  } else if (const Pause* const pause = PauseOf(*task.policy, parts_.next_hops, task.destination,
+                                                &task.mailer, report.ended)) {
+    parts_.fallbacks.OnPaused(*pause, task.destination, task.mailer.sender);
+  }
   parts_.fallbacks.Observe(task, &facts);
   if (!facts.has_switched_route) facts.wide = refusals_.Observe(task, report);
   if (task.source) facts.source = parts_.sources.Observe(task, report, facts.wide.has_value());
@@ -89,8 +123,12 @@ AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::Message
     facts.recipients[i].dsn_withheld =
         DsnRestrictionFor(envelope, task.recipients[i].index, policy) == DsnRestriction::kWithheld;
   }
-  if (!facts.SparesDestination()) AddReceiverFacts(task, message, &facts);
-  AddNodeFacts(task, message, &facts);
+  const bool is_new = !facts.report.is_replayed;
+  if (is_new) {
+    unproven_.AddFacts(task, message.units[task.unit].row, &facts);
+    if (!facts.SparesDestination()) AddReceiverFacts(task, message, &facts);
+    AddNodeFacts(task, message, &facts);
+  }
   AttemptVerdict verdict = Decide(facts);
 
   // Only deferred mail expires, so this fact depends on all the others.
@@ -101,7 +139,9 @@ AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::Message
     facts.expiry_delay = parts_.paths.DelayExpiry(task, verdict);
     if (facts.expiry_delay) verdict = Decide(facts);
   }
-  if (!facts.fallback_wait) refusals_.OnVerdict(task, facts, verdict);
+  unproven_.OnVerdict(task, facts, verdict);
+  if (is_new) evidence_.OnVerdict(task, facts, verdict);
+  if (is_new && !facts.fallback_wait) refusals_.OnVerdict(task, facts, verdict);
   users_.Hear(task, verdict.report);
   if (parts_.outages != nullptr) parts_.outages->OnVerdict(verdict);
   if (state_version < LevelOf(Feature::kStoredRules)) AddGuardRemarks(&verdict);

@@ -12,6 +12,7 @@
 #include "node/outbound/reputation/destination_auto_pause.h"
 #include "node/outbound/reputation/outcome_rules.h"
 #include "node/outbound/reputation/pause_trials.h"
+#include "node/outbound/reputation/unproven_mail.h"
 #include "node/outbound/reputation/user_auto_suspend.h"
 #include "node/outbound/reputation/wide_refusals.h"
 #include "node/runtime/dispatch/outbound_monitor.h"
@@ -35,15 +36,25 @@ class AttemptJudge {
     OutboundMonitor& outbound;
     RouteFallbacks& fallbacks;
     OutageService* outages = nullptr;  // May be null.
+    std::function<void(GroupId, const std::set<std::string>& queue_ids)> retry = nullptr;
   };
   explicit AttemptJudge(const Parts& parts);
 
+  // Just before a retry. A result takes the place of the attempt (UnprovenMail::Prepare).
+  std::optional<AttemptReport> Prepare(AttemptTask& task, const queue::MessageView& message);
   // The result refers to `report`.
   AttemptFacts Observe(const AttemptTask& task, const AttemptReport& report);
   // `message` is from before the attempt, and `state_version` that of its group.
   AttemptVerdict Judge(const AttemptTask& task, const queue::MessageView& message,
                        uint32_t state_version, AttemptFacts facts);
 
+  // For the attempts of all nodes, with the first recipient that each has ended.
+  void OnRecorded(const queue::AttemptRecorded& attempt, const queue::RecipientFinal& recipient);
+  // An operator has asked for an attempt, in a group that this node leads.
+  void OnAsked(const queue::AttemptsAsked& asked);
+
+  PathEvidence& evidence() { return evidence_; }
+  UnprovenMail& unproven() { return unproven_; }
   SecondOpinions& opinions() { return opinions_; }
   PauseTrials& trials() { return trials_; }
   RouteFallbacks& fallbacks() { return parts_.fallbacks; }
@@ -58,6 +69,8 @@ class AttemptJudge {
 
   const Parts parts_;
   const PathLookup path_of_;
+  PathEvidence evidence_;
+  UnprovenMail unproven_{parts_.clock, evidence_};
   WideRefusals refusals_;
   PauseTrials trials_;
   DestinationAutoPause untested_pauses_;

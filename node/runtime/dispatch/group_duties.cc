@@ -19,7 +19,6 @@
 #include "node/runtime/dispatch/dot_notes.h"
 #include "node/runtime/dispatch/failure_stamp.h"
 #include "node/runtime/dispatch/keep_stamp.h"
-#include "node/runtime/dispatch/path_monitor.h"
 #include "node/runtime/dispatch/source_entry.h"
 #include "proto/command.pb.h"
 #include "queue/queue_view.h"
@@ -130,8 +129,7 @@ void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
     if (const auto* attempt = std::get_if<queue::AttemptRecorded>(&event)) recorded = attempt;
     const auto* ended = std::get_if<queue::RecipientFinal>(&event);
     if (ended != nullptr && recorded != nullptr) {
-      parts_.judge.fallbacks().OnRecorded(*recorded, ended->message.sender);
-      parts_.paths->OnRecorded(*std::exchange(recorded, nullptr), ended->message.bytes);
+      parts_.judge.OnRecorded(*std::exchange(recorded, nullptr), *ended);
     }
     const auto* released = std::get_if<queue::MessageReleased>(&event);
     if (released != nullptr) parts_.notes.Forget(released->message.queue_id);
@@ -139,7 +137,7 @@ void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
     // Not what this leader proposed itself: two units could drive each other round.
     if (asked != nullptr && asked->by_operator) {
       under_way_.AskAgain(asked->key, asked->destination);
-      if (leads_) parts_.judge.trials().Hasten(asked->destination);
+      if (leads_) parts_.judge.OnAsked(*asked);
     }
     const queue::QueueId* const stopped = StoppedBy(event);
     if (stopped != nullptr && under_way_.HasAnyOf(*stopped)) {
@@ -446,26 +444,6 @@ void GroupDuties::ReportNotSent(const std::shared_ptr<AttemptTask>& task) {
   parts_.apply.Post([this, task, report] { OnAttemptDone(task, report); });
 }
 
-command::Intent GroupDuties::MakeIntent(const AttemptTask& task) const {
-  command::Intent intent;
-  intent.set_queue_id(task.queue_id);
-  intent.set_unit(task.unit);
-  intent.set_attempt_id(task.attempt_id);
-  intent.set_node_id(options_.node.value());
-  intent.set_boot_id(options_.boot_id);
-  if (task.source && task.source->is_shaped()) *intent.mutable_source() = SourceUseOf(*task.source);
-  intent.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
-  return intent;
-}
-
-void GroupDuties::IntendEarly(AttemptTask& task) {
-  if (options_.mutation == NodeMutation::kNoIntent) return;
-  task.early_intent = std::make_shared<EarlyIntent>(parts_.clock.SinceBoot());
-  recorder_->Intent(MakeIntent(task), [intent = task.early_intent](const absl::Status& answer) {
-    intent->Answer(answer);
-  });
-}
-
 void GroupDuties::Launch(std::shared_ptr<AttemptTask> task) {
   if (task->source && !parts_.sources->Prepare(*task)) return ReportNotSent(task);
   if (options_.dot_notes) task->witness = options_.dot_notes->Begin(*task, KeyOf(task->attempt_id));
@@ -505,8 +483,8 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
   if (!report.not_sent && facts.SparesDestination()) {
     found.kind = queue::AttemptEnded::Kind::kAnswered;
   }
-  // Of those who are all suppressed the destination has not heard.
-  if (task->recipients.empty()) found.kind = queue::AttemptEnded::Kind::kGone;
+  // Of those who are all suppressed the destination has not heard, nor of a replay.
+  if (task->recipients.empty() || report.is_replayed) found.kind = queue::AttemptEnded::Kind::kGone;
   // Others may use the connection while the outcome is written.
   scheduler_.OnConnectionFree(found);
   const auto end = [this, found] { EndGrant(found.key, found.attempt_id, found.kind, found.text); };
@@ -536,19 +514,18 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
   }
 }
 
-bool GroupDuties::IsIntended(const AttemptTask& task, const AttemptReport& report,
-                             const queue::MessageView& view) const {
-  if (report.intent_made || (task.early_intent && task.early_intent->MayBeOpen())) return true;
-  return task.unit < view.units.size() &&
-         queue::IntentOf(view.units[task.unit].row) == KeyOf(task.attempt_id);
-}
-
-void GroupDuties::EndUntried(const AttemptTask& task, const queue::MessageView& view, bool intended,
+void GroupDuties::EndUntried(AttemptTask& task, const queue::MessageView& view, bool intended,
                              std::function<void()> end) {
+  const bool reports_delay = parts_.judge.unproven().TakeDelayDsn(task);
   if (!intended && !task.postponed_until) return end();
   MadeOutcome made = outcomes_.MakeUntried(view, task.unit, KeyOf(task.attempt_id), task.recipients,
                                            parts_.clock.Now());
   if (task.postponed_until) made.outcome.set_next_due_us(absl::ToUnixMicros(*task.postponed_until));
+  if (reports_delay && view.row.warned_us() == 0) {
+    const absl::Time now = parts_.clock.Now();
+    made.delay_notices = outcomes_.MakeDelayNotices(
+        *views_.ShowAll(GroupReader(*rows_), view.queue_id, now), *task.policy, now);
+  }
   recorder_->Outcome(std::move(made), [end = std::move(end), witness = task.witness] { end(); });
 }
 
@@ -625,41 +602,6 @@ void GroupDuties::ProposeRetry(const std::set<std::string>& queue_ids) {
 void GroupDuties::ReturnPermits(const AttemptTask& task) {
   const queue::UnitKey key{*queue::QueueId::Parse(task.queue_id), task.unit};
   scheduler_.OnConnectionFree({key, task.attempt_id, queue::AttemptEnded::Kind::kNotSent, ""});
-}
-
-void GroupDuties::RecordIntent(const AttemptTask& task, std::function<void(absl::Status)> done) {
-  if (options_.mutation == NodeMutation::kNoIntent) return done(absl::OkStatus());
-  const std::shared_ptr<EarlyIntent> early = task.early_intent;
-  const absl::Duration since = early ? early->since() : parts_.clock.SinceBoot();
-  const bool no_lease = options_.mutation == NodeMutation::kNoLease;
-  auto recorded = [lease = lease_, since, done, no_lease](const absl::Status& status) {
-    if (status.ok() && !no_lease) {
-      lease->Confirm(since, done);
-    } else {
-      done(status);
-    }
-  };
-  if (early && early->committed()) return recorded(absl::OkStatus());
-  parts_.apply.Post([this, early, intent = MakeIntent(task), recorded] {
-    if (!early) {
-      recorder_->Intent(intent, recorded);
-    } else if (early->answer()) {
-      recorded(*early->answer());
-    } else {
-      recorder_->Await(intent.attempt_id(), recorded);
-    }
-  });
-}
-
-bool GroupDuties::HasIntent(const AttemptTask& task) const {
-  const std::shared_ptr<EarlyIntent>& early = task.early_intent;
-  return early && early->committed() && lease_->Holds(early->since());
-}
-
-void GroupDuties::ConfirmLeadership(const AttemptTask& /*task*/,
-                                    std::function<void(absl::Status)> done) {
-  // The intent is old: only a new read point will do.
-  lease_->Confirm(-absl::InfiniteDuration(), std::move(done));
 }
 
 void GroupDuties::SweepSuppressed(const PolicySnapshot& policy) {

@@ -63,7 +63,6 @@ namespace holdfast::node {
 
 class AttemptJudge;
 class OutageService;
-class PathMonitor;
 class SendCheck;
 class SourceEntry;
 struct AttemptVerdict;
@@ -86,7 +85,6 @@ struct DutyParts : NodeEnv {
   OutageService* outages = nullptr;  // May be null.
   SendCheck* send_check = nullptr;   // May be null.
   SourceEntry* sources = nullptr;
-  PathMonitor* paths = nullptr;
 };
 
 struct DutyOptions {
@@ -189,7 +187,7 @@ class GroupDuties {
   bool IsIntended(const AttemptTask& task, const AttemptReport& report,
                   const queue::MessageView& view) const;
   // Closes the intent, if one was made, and goes on with `end`.
-  void EndUntried(const AttemptTask& task, const queue::MessageView& view, bool intended,
+  void EndUntried(AttemptTask& task, const queue::MessageView& view, bool intended,
                   std::function<void()> end);
   void AwaitContent(const AttemptTask& task, const queue::UnitKey& key,
                     const AttemptReport& report);

@@ -172,7 +172,11 @@ void GroupDuties::StartAdmitted(const std::shared_ptr<AttemptTask>& task, const 
   } else if (const absl::Status routed = parts_.judge.fallbacks().Prepare(*task); !routed.ok()) {
     DeferUnchecked(task, routed);
   } else {
-    Launch(task);
+    const UnitViews::View view = task->attempts_before > 0 ? Show(key) : nullptr;
+    const auto report = view ? parts_.judge.Prepare(*task, *view) : std::nullopt;
+    if (!report) return Launch(task);
+    // Posted: the gate is still in the middle of Enter().
+    parts_.apply.Post([this, task, report] { OnAttemptDone(task, *report); });
   }
 }
 

@@ -300,6 +300,16 @@ MadeOutcome OutcomeWriter::Make(const queue::MessageView& message, uint32_t unit
   return made;
 }
 
+std::vector<MadeNotice> OutcomeWriter::MakeDelayNotices(const queue::MessageView& message,
+                                                        const PolicySnapshot& policy,
+                                                        absl::Time now) const {
+  if (message.row.envelope().sender().empty()) return {};
+  std::vector<NoticeFact> delayed;
+  AddOthersDelayed(message, /*unit=*/UINT32_MAX, policy, &delayed);
+  for (NoticeFact& fact : delayed) fact.needs_no_notify = true;
+  return notices_.Make(message, delayed, policy, now);
+}
+
 MadeOutcome OutcomeWriter::MakeSuppressed(const queue::MessageView& message, uint32_t unit,
                                           const queue::AttemptKey& attempt,
                                           const PolicySnapshot& policy, absl::Time now) const {

@@ -50,6 +50,10 @@ class OutcomeWriter {
   bool MayReportDelay(const queue::MessageView& message, uint32_t unit, const AttemptReport& report,
                       const PolicySnapshot& policy) const;
 
+  // The delay DSN for all deferred recipients now, unless NOTIFY or the policy declines it.
+  std::vector<MadeNotice> MakeDelayNotices(const queue::MessageView& message,
+                                           const PolicySnapshot& policy, absl::Time now) const;
+
   // Ends the unit's suppressed recipients without an attempt; when the others are due stays as it
   // is. No recipients in the outcome: none is suppressed.
   MadeOutcome MakeSuppressed(const queue::MessageView& message, uint32_t unit,

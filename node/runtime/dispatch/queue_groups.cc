@@ -54,14 +54,16 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
   runner_ = std::make_unique<AttemptRunner>(
       AttemptRunnerOptions{options.hostname, options.attempts, &parts.own_hosts, &logins_},
       std::move(edges), parts.store, *intents, parts.clock);
-  fallbacks_ = std::make_unique<RouteFallbacks>(RouteFallbacks::Parts{
-      parts_, *runner_, logins_, outbound_, successes_,
-      [this](GroupId group, const auto& ids) { duties_[Place(group)]->ProposeRetry(ids); }});
+  const auto retry = [this](GroupId group, const auto& ids) {
+    duties_[Place(group)]->ProposeRetry(ids);
+  };
+  fallbacks_ = std::make_unique<RouteFallbacks>(
+      RouteFallbacks::Parts{parts_, *runner_, logins_, outbound_, successes_, retry});
   MakePathMonitor();
   MakeOutageService();
   judge_ = std::make_unique<AttemptJudge>(
       AttemptJudge::Parts{parts_, shares_.next_hops(), successes_, *sources_, *paths_, outbound_,
-                          *fallbacks_, outages_.get()});
+                          *fallbacks_, outages_.get(), retry});
   if (parts.tables != nullptr)
     send_check_ = std::make_unique<SendCheck>(*parts.tables, parts.clock);
   MakeDuties(rng);
@@ -121,10 +123,10 @@ void QueueGroups::MakeOutageService() {
 
 void QueueGroups::MakeDuties(Random& rng) {
   const DutyParts parts{
-      parts_,         parts_.host,    parts_.store,         parts_.metrics,    *runner_,
-      gate_,          suspects_gate_, parts_.notes,         shares_.permits(), shares_.next_hops(),
-      logins_,        *judge_,        parts_.next_queue_id, outages_.get(),    send_check_.get(),
-      sources_.get(), paths_.get()};
+      parts_,        parts_.host,    parts_.store,         parts_.metrics,    *runner_,
+      gate_,         suspects_gate_, parts_.notes,         shares_.permits(), shares_.next_hops(),
+      logins_,       *judge_,        parts_.next_queue_id, outages_.get(),    send_check_.get(),
+      sources_.get()};
   DutyOptions options;
   options.hostname = options_.hostname;
   options.node = options_.self;
@@ -189,6 +191,8 @@ void QueueGroups::AddDuties() {
   duties.AddTicked("ip_pools", apply, *pools_, Pools::kTickInterval);
   duties.AddTicked("delivery_paths", apply, *paths_, PathMonitor::kTickInterval);
   duties.AddTicked("pause_trials", apply, judge_->trials());
+  duties.AddTicked("path_evidence", apply, judge_->evidence(), PathEvidence::kTickInterval);
+  duties.AddTicked("unproven_mail", apply, judge_->unproven(), UnprovenMail::kTickInterval);
   duties.AddTicked("route_fallbacks", apply, *fallbacks_, RouteFallbacks::kTickInterval);
   PauseStore::AddCollector(parts_);
   if (outages_ != nullptr) duties.AddTicked("outages", apply, *outages_);

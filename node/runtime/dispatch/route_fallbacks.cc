@@ -24,7 +24,6 @@ constexpr absl::Duration kFirstHopSilenceMax = absl::Seconds(25);
 constexpr absl::Duration kOwnFaultDelay = absl::Seconds(25);
 constexpr int kSuspicionsPerInterval = 6;
 constexpr size_t kFallbackReplyBytesMax = 300;
-constexpr size_t kRefusedMailboxesMin = 3;
 constexpr size_t kFallbackDeferredMax = 10'000;
 constexpr size_t kFallbackRetriesPerCommand = 200;
 
@@ -33,24 +32,6 @@ const RouteSettings& RouteOfTask(const AttemptTask& task) {
 }
 
 }  // namespace
-
-bool RouteFallbacks::AddEvidence(const AttemptTask& task, const PausedMail& scope) {
-  const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();
-  const Pause* const pause = pauses ? pauses->Find({scope.kind, scope.place}) : nullptr;
-  if (pause != nullptr && pause->is_tested() && pause->Holds(parts_.clock.Now())) return true;
-  const std::string& sender = task.mailer.sender;
-  if (sender.empty()) return false;
-  const std::string name = scope.RecordName();
-  const auto has_worked = [&](std::string_view one) {
-    return parts_.successes.Last({.host = name, .sender = one}) > absl::InfinitePast();
-  };
-  Evidence& evidence = evidence_.try_emplace(name, Evidence{{}, sender}).first->second;
-  evidence.blames_sender &=
-      sender == evidence.first_sender && has_worked("*") && !has_worked(sender);
-  if (evidence.mailboxes.size() < kRefusedMailboxesMin)
-    evidence.mailboxes.insert(task.recipients.front().recipient.mailbox);
-  return evidence.mailboxes.size() == kRefusedMailboxesMin && !evidence.blames_sender;
-}
 
 void RouteFallbacks::RetryDeferred(const std::string& record_name, size_t count_max) {
   std::map<GroupId, std::set<std::string>> batches;
@@ -145,32 +126,33 @@ void RouteFallbacks::Observe(const AttemptTask& task, AttemptFacts* facts) {
   facts->is_in_doubt_at_first_hop = task.last_rule == RuleName(OutcomeRule::kInDoubtAtFirstHop);
   const RouteSettings& route = RouteOfTask(task);
   if ((route.fallback == nullptr && !route.is_fallback) || report.hosts.empty()) return;
+  const bool has_switched =
+      parts_.policy.Current()->FallbackRecord(route, task.destination) != nullptr;
+  const bool has_delivered = report.HasOutcome(smtp::OutcomeClass::kDelivered);
   const smtp::RecipientOutcome* failure = nullptr;
-  HopFailure worst = HopFailure::kNo;
+  bool may_be_of_hop = false;
   for (size_t i = 0; i < report.outcomes.size(); ++i) {
-    const HopFailure kind = HopFailureOf(report.outcomes[i], route);
-    facts->recipients[i].calls_for_fallback = kind != HopFailure::kNo && !route.is_fallback;
-    if (kind > worst) failure = &report.outcomes[i];
-    worst = std::max(worst, kind);
+    const smtp::RecipientOutcome& one = report.outcomes[i];
+    const bool is_refused = !has_delivered && one.answer.from_remote && one.answer.code >= 400 &&
+                            !one.answer.meaning.IsCertainly(smtp::ReplyCause::kNoSuchRecipient);
+    may_be_of_hop |= is_refused;
+    // A next hop that has failed ends no mail, whatever its words.
+    if (!IsHopFailure(one, route) && !(has_switched && is_refused)) continue;
+    facts->recipients[i].calls_for_fallback = !route.is_fallback;
+    if (failure == nullptr) failure = &one;
   }
   const PausedMail scope = FallbackScope(
       task.policy->FirstRouteFor(task.destination, task.mailer.sender), task.destination);
   const std::string name = scope.RecordName();
-  if (failure != nullptr) deferred_.push_back({name, task.group, task.queue_id});
+  if (failure != nullptr || may_be_of_hop) deferred_.push_back({name, task.group, task.queue_id});
   if (deferred_.size() > kFallbackDeferredMax) deferred_.pop_front();
   if (route.is_fallback) return;
   facts->is_in_doubt_at_first_hop |= report.HasOutcome(smtp::OutcomeClass::kInDoubt);
-  if (report.HasOutcome(smtp::OutcomeClass::kDelivered) && !task.mailer.sender.empty()) {
-    parts_.successes.Add({.host = name, .sender = "*"}, report.started);
-    parts_.successes.Add({.host = name, .sender = task.mailer.sender}, report.started);
-  }
-  if (parts_.policy.Current()->FallbackRecord(route, task.destination) != nullptr) {
+  if (has_switched) {
     facts->has_switched_route = true;
     facts->fallback_wait = absl::Microseconds(1);
-    if (task.tests_first_hop && failure == nullptr &&
-        report.HasOutcome(smtp::OutcomeClass::kDelivered))
-      working_.insert(name);
-  } else if (failure != nullptr && (worst == HopFailure::kYes || AddEvidence(task, scope))) {
+    if (task.tests_first_hop && failure == nullptr && has_delivered) working_.insert(name);
+  } else if (failure != nullptr) {
     facts->fallback_wait = Suspect(task, route, failure->answer.ToString(),
                                    /*needs_message=*/failure->phase >= smtp::Phase::kMail);
     // Other mail has passed since its last try, so the failure is this message's own.
@@ -182,6 +164,37 @@ void RouteFallbacks::Observe(const AttemptTask& task, AttemptFacts* facts) {
     const auto found = refused.find(LoginName(route));
     if (found != refused.end()) Suspect(task, route, found->second, /*needs_message=*/false);
   }
+}
+
+bool RouteFallbacks::Divert(const AttemptTask& task, const std::string& why) {
+  const RouteSettings& route = RouteOfTask(task);
+  if (route.fallback == nullptr || !Suspect(task, route, why, /*needs_message=*/true)) return false;
+  suspicions_.at(FallbackScope(route, task.destination).RecordName()).is_proven = true;
+  return true;
+}
+
+void RouteFallbacks::OnPaused(const Pause& pause, const std::string& destination,
+                              const std::string& sender) {
+  if (!pause.is_tested() || !pause.Holds(parts_.clock.Now()) ||
+      pause.test->cause == smtp::ReplyCause::kNoSuchRecipient)
+    return;
+  AttemptTask sample;
+  sample.policy = parts_.policy.Current();
+  sample.destination = destination;
+  sample.mailer.sender = sample.transaction.reverse_path = sender;
+  const RouteSettings& route = RouteOfTask(sample);
+  if (route.fallback == nullptr || sample.policy->Hosted(destination) != nullptr) return;
+  const PausedMail& mail = pause.mail;
+  const bool is_whole =
+      route.kind == NextHopKind::kMx
+          // In a cluster, a refusal of several addresses pauses only its sender at first.
+          ? pause.test->cause == smtp::ReplyCause::kClientAddress &&
+                parts_.successes.Last({.domain = destination}) < pause.from
+          : mail.stream.empty() &&
+                (mail.kind == PausedKind::kNextHop
+                     ? mail.place == HostPortName(route.host, route.port)
+                     : mail.place == route.pattern && mail.sender == route.sender);
+  if (is_whole) Suspect(sample, route, pause.reason, /*needs_message=*/true);
 }
 
 void RouteFallbacks::OnSlow(const SlowAttempt& slow) {
@@ -200,12 +213,10 @@ void RouteFallbacks::OnSlow(const SlowAttempt& slow) {
 }
 
 void RouteFallbacks::OnRecorded(const queue::AttemptRecorded& attempt, const std::string& sender) {
-  if ((suspicions_.empty() && evidence_.empty()) || attempt.delivered == 0 || attempt.deferred > 0)
-    return;
+  if (suspicions_.empty() || attempt.delivered == 0 || attempt.deferred > 0) return;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const RouteSettings& route = policy->RouteFor(attempt.destination, sender);
   const std::string name = FallbackScope(route, attempt.destination).RecordName();
-  evidence_.erase(name);
   const auto found = suspicions_.find(name);
   if (found == suspicions_.end()) return;
   // A message that was under way when the quota ran out says nothing.
@@ -225,7 +236,7 @@ bool RouteFallbacks::Advance(const PolicySnapshot& policy, const Suspicion& susp
   if (parts_.outbound.IsIsolatedFault(suspicion.outbound_name) ||
       !parts_.outbound.State().lost_path.empty())
     delay += kOwnFaultDelay;
-  if (age >= delay)
+  if (age >= delay || suspicion.is_proven)
     pause_store_.Begin(suspicion.scope, kFallbackDuration, suspicion.reason, suspicion.test);
   return false;
 }
@@ -265,6 +276,12 @@ void RouteFallbacks::Review(const PolicySnapshot& policy, const Pause& record) {
 void RouteFallbacks::Tick() {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   if (!parts_.policy.known()) return;
+  if (policy->pauses() != nullptr && policy->pauses()->HoldsTested(parts_.clock.Now())) {
+    for (const Pause& pause : policy->pauses()->all()) {
+      if (pause.test && !pause.test->route.empty())
+        OnPaused(pause, pause.test->destination, pause.test->sender);
+    }
+  }
   std::erase_if(suspicions_, [&](const auto& one) { return Advance(*policy, one.second); });
   std::map<std::string, PauseTest> ended = std::exchange(in_force_, {});
   for (size_t i = 0; policy->fallbacks_in_use() != 0 && i < policy->pauses()->records().size();
@@ -284,7 +301,6 @@ void RouteFallbacks::Tick() {
     const RouteSettings& first = policy->FirstRouteFor(test.destination, test.sender);
     Log(LogLevel::kInfo, "fallback_ended",
         {{"next_hop", FallbackScope(first, test.destination).place}});
-    evidence_.erase(name);
     RetryDeferred(name, kFallbackDeferredMax);
     if (first.login) parts_.logins.Reopen(first);
   }

@@ -43,6 +43,11 @@ class RouteFallbacks {
   absl::Status Prepare(AttemptTask& task);
   // For every attempt of this node.
   void Observe(const AttemptTask& task, AttemptFacts* facts);
+  // The task's first next hop has refused a series of mail. Returns whether the route switches.
+  bool Divert(const AttemptTask& task, const std::string& why);
+  // For a pause that stops such mail. An automatic one of the whole first next hop, or of our
+  // addresses at an MX host, counts as a failure.
+  void OnPaused(const Pause& pause, const std::string& destination, const std::string& sender);
   void OnSlow(const SlowAttempt& slow);
   // For the attempts of all nodes.
   void OnRecorded(const queue::AttemptRecorded& attempt, const std::string& sender);
@@ -57,21 +62,15 @@ class RouteFallbacks {
     std::string reason;
     std::string outbound_name;
     absl::Time since;
+    bool is_proven = false;
   };
 
-  struct Evidence {
-    std::set<std::string> mailboxes;
-    std::string first_sender;
-    bool blames_sender = true;
-  };
   struct Deferred {
     std::string record_name;
     GroupId group;
     std::string queue_id;
   };
 
-  // Notes a failure of the kind kPerhaps. Returns whether there are enough of them.
-  bool AddEvidence(const AttemptTask& task, const PausedMail& scope);
   void RetryDeferred(const std::string& record_name, size_t count_max);
   // Returns the time until the switch; nullopt if there can be none.
   std::optional<absl::Duration> Suspect(const AttemptTask& task, const RouteSettings& route,
@@ -86,7 +85,6 @@ class RouteFallbacks {
   PauseStore pause_store_;
   // These are by record name.
   std::map<std::string, Suspicion> suspicions_;
-  std::map<std::string, Evidence> evidence_;  // Since the last delivery.
   std::map<std::string, PauseTest> in_force_;
   std::set<std::string> working_;  // A test has passed, and the end is not written yet.
   std::deque<Deferred> deferred_;

@@ -1,0 +1,146 @@
+// node/outbound/reputation/path_evidence.h
+// PathEvidence knows when each path last delivered mail, and acts on a path that refuses everything
+// (refusal_series.h). At a route's next hop, a path is the source address, the host and the login.
+// For direct delivery it is the node, with all MX hosts.
+//
+// When a path has failed, one of its messages is tried from another source, the *witness*:
+//
+//   accepted there            the source address is paused, and its mail moves
+//   refused, or no witness    a route takes its fallback, or its next hop is paused
+//
+// Threads:  owned by the apply context.
+// Lifetime: everything in Parts outlives it.
+// Limits:   one series for each route and source. A restart forgets all evidence.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <set>
+
+#include "node/outbound/reputation/mail_path.h"
+#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/reputation/pause_store.h"
+#include "node/outbound/reputation/refusal_series.h"
+#include "queue/state/events.h"
+
+namespace holdfast::node {
+
+enum class HopKind {
+  kNone,       // No evidence is kept.
+  kMailStore,  // A primary or an LMTP server with a fallback. The evidence only starts that.
+  kMx,
+  kRoute,      // Any other route for some domains.
+  kSmarthost,  // The route for "*", or one with a login.
+};
+
+struct PathSource {
+  NodeId node;
+  std::string pool_address = {};  // Not for MX hosts.
+
+  friend auto operator<=>(const PathSource&, const PathSource&) = default;
+};
+
+// Where some mail goes, at one moment.
+struct PathView {
+  HopKind kind = HopKind::kNone;
+  std::string hop = {};  // With the login; empty for MX hosts.
+  MailPath path = {};
+  PathSource source = {};  // Of `path.used`.
+  absl::Time now = {};
+  absl::Duration first_retry = {};
+  std::shared_ptr<const PolicySnapshot> policy = nullptr;
+  std::vector<const Pause*> pauses = {};  // Past and present ones for refusals.
+  std::vector<std::string> open = {};     // The addresses that are not paused.
+
+  // How long a series must last.
+  absl::Duration settle() const;
+  // The open addresses of the other sources.
+  std::vector<std::string> Others() const;
+  PathSource SourceOf(const std::string& address) const;
+  // The pause of this whole path that ends last, or null.
+  const Pause* LastPause() const;
+  bool IsPaused() const;
+};
+
+class PathEvidence {
+ public:
+  struct Parts : NodeEnv {
+    PathLookup path_of;
+    std::function<void(GroupId, const std::set<std::string>& queue_ids)> retry = nullptr;
+    // Returns whether the task's route switches to its fallback.
+    std::function<bool(const AttemptTask&, const std::string& why)> divert = nullptr;
+  };
+  explicit PathEvidence(const Parts& parts) : parts_(parts), pause_store_(parts) {}
+
+  // For this node's attempts that have delivered mail, and those that have not.
+  void OnDelivery(const AttemptTask& task, const AttemptReport& report);
+  void OnVerdict(const AttemptTask& task, const AttemptFacts& facts, const AttemptVerdict& verdict);
+  // For the attempts of all nodes, with the first recipient that each has ended.
+  void OnRecorded(const queue::AttemptRecorded& attempt, const queue::RecipientFinal& recipient);
+
+  PathView ViewOf(const AttemptTask& task) const;
+  // Without `source`: from any.
+  LastDelivery Delivered(const PathView& view, const std::optional<PathSource>& source) const;
+  // When any node last delivered mail other than a DSN there.
+  absl::Time LastTraffic(const PathView& view) const;
+  // When a witness last delivered mail that the view's source was refused.
+  absl::Time LastMove(const PathView& view) const;
+  // The address among view.Others() that has delivered last; empty if there is none.
+  std::string BestOther(const PathView& view) const;
+  // The series of the view's path, if it has reached the threshold and may yet lead to an action.
+  std::optional<SeriesSummary> Suspicion(const PathView& view) const;
+  // The address from which this task is to be the witness's message; empty if it is not.
+  std::string TakeWitness(const AttemptTask& task);
+
+  static constexpr absl::Duration kTickInterval = absl::Milliseconds(250);
+  void Tick();
+
+ private:
+  struct Series : RefusalSeries {
+    // Of the last refusal.
+    std::string destination;
+    queue::Originator mailer;
+    std::string address;
+    std::string reply;
+    smtp::ReplyCause cause = smtp::ReplyCause::kUnknown;
+
+    std::optional<absl::Time> witness_wanted;
+    absl::Time witness_taken = absl::InfinitePast();
+    absl::Time retried = absl::InfinitePast();
+    int retries = 0;
+  };
+  struct Hop {
+    std::map<PathSource, LastDelivery> own;
+    // Those of other nodes, by leader and local address.
+    std::map<std::pair<NodeId, std::string>, LastDelivery> recorded;
+    absl::Time last_traffic = absl::InfinitePast();
+    std::string last_sender;
+    std::map<PathSource, Series> series;
+    std::map<PathSource, absl::Time> moved;
+  };
+
+  // Only the kind and the name of the hop.
+  PathView HopOf(const PolicySnapshot& policy, const std::string& destination,
+                 const std::string& sender) const;
+  PathSource SourceOf(const AttemptTask& task, HopKind kind) const;
+  SeriesSummary Summarize(const PathView& view, const Series& series,
+                          const std::optional<PathSource>& source) const;
+  // The series, if no source gets mail through, and one sender does not explain that.
+  std::optional<SeriesSummary> AgainstHop(const PathView& view, const Series& series) const;
+  // Sets `result` in the task's refusals from other sources. Returns whether there are any.
+  bool Compare(const PathView& view, const AttemptTask& task, absl::Time PathRefusal::*result);
+  // Returns whether the series goes on.
+  bool Review(const std::string& hop, const PathSource& source, Series& series);
+  // Returns whether the comparison with another source is over, and has not blamed this one.
+  bool CompareSources(const PathView& view, const SeriesSummary& sum, Series& series);
+  void RetryOne(const PathView& view, Series& series);
+  void RetryAll(Series& series);
+  void ActOnHop(const PathView& view, const AttemptTask& sample, const Series& series);
+  void Begin(const PathView& view, const Series& series, const PausedMail& mail);
+
+  const Parts parts_;
+  PauseStore pause_store_;
+  std::map<std::string, Hop> hops_;
+};
+
+}  // namespace holdfast::node

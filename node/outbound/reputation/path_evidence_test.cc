@@ -1,0 +1,215 @@
+#include "node/outbound/reputation/refusals_fixture.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr char kSpamReply[] = "Rejected as spam";
+
+class PathEvidenceTest : public WideRefusalsTest {
+ protected:
+  PathEvidenceTest() {
+    level_.Agree(5);
+    phase_ = smtp::Phase::kFinalDot;
+    SetPolicy(R"(routes { destination: "*" next_hop: "[mx.test]" })");
+  }
+  void SetPolicy(const std::string& text) {
+    settings_ = ReadPolicy(text).settings;
+    Commit();
+  }
+  void AddNodes() {
+    path_.addresses = {"192.0.2.1", "192.0.2.2"};
+    path_.holders = {NodeId(1), NodeId(2)};
+    path_.own = path_.used = "192.0.2.1";
+  }
+  std::string AttemptAtNode2(const Task& task, const std::string& text) {
+    task->source->ip = smtp::IpAddress::Parse(path_.used = "192.0.2.2");
+    task->source->holder = NodeId(2);
+    std::string result = Attempt(task, text);
+    path_.used = path_.own;
+    return result;
+  }
+  void Pass(absl::Duration time) {
+    clock_.Advance(time);
+    evidence_.Tick();
+    Commit();
+  }
+  // What happens when the mail comes due.
+  std::string Due(const Task& task, const queue::rows::UnitRow& unit = {}) {
+    task->source->trial.clear();
+    task->policy = policy_.Current();
+    const auto instead = unproven_.Prepare(*task, unit, /*is_expired=*/false);
+    if (instead) return instead->is_replayed ? "bounces" : "waits";
+    return task->source->trial == "192.0.2.2" ? "node 2" : "attempt";
+  }
+  // One message each for three unrelated receivers.
+  std::vector<Task> RefuseAtMxHosts() {
+    SetPolicy("");
+    AddNodes();
+    std::vector<Task> tasks;
+    for (const char* domain : {"a.test", "b.test", "c.test"}) {
+      path_.hop = format("mx.{}", domain);
+      EXPECT_EQ(Attempt(tasks.emplace_back(Mail(domain)), kSpamReply), "deferred");
+    }
+    Pass(absl::Seconds(10));
+    return tasks;
+  }
+};
+
+TEST_F(PathEvidenceTest, ThreeMailboxesPauseASmarthostWhateverTheWordsAndTheStage) {
+  for (const char* text : {"Your account has been suspended", "Over quota", "Poor reputation",
+                           "Sender address rejected", kSpamReply, kForeignReply}) {
+    for (const auto phase : {smtp::Phase::kMail, smtp::Phase::kRcpt, smtp::Phase::kFinalDot}) {
+      phase_ = phase;
+      for (const char* local : {"a", "a", "b", "c"}) {
+        ASSERT_EQ(InForce(), "") << text;
+        ASSERT_EQ(Attempt(Mail("a.test", local), text), "deferred") << text;
+        Pass(absl::Seconds(10));
+      }
+      ASSERT_EQ(InForce(), "[next hop mx.test]") << text;
+      Pass(absl::Hours(5));
+    }
+  }
+}
+
+TEST_F(PathEvidenceTest, DeliveriesUnderWayGetTimeUnlessTheSeriesIsLong) {
+  path_.pooled = true;
+  Refuse(19, "a.test", kSpamReply);
+  Pass(absl::Seconds(9));
+  Attempt(Mail(), "");
+  Pass(absl::Minutes(1));
+  EXPECT_EQ(InForce(), "");
+  Refuse(20, "a.test", kSpamReply);
+  Pass(absl::ZeroDuration());
+  EXPECT_EQ(InForce(), "[next hop mx.test]");
+}
+
+TEST_F(PathEvidenceTest, RefusedContentIsRepeatedOnceAfterADeliveryOrAnHour) {
+  const Task refuted = Mail(), idle = Mail();
+  EXPECT_EQ(Attempt(refuted, kSpamReply), "deferred");
+  Attempt(Mail("a.test", "postmaster"), "");
+  EXPECT_EQ(Due(refuted), "waits");
+  Attempt(Mail("b.test"), "");
+  EXPECT_EQ(Due(refuted), "attempt");
+  EXPECT_EQ(Attempt(refuted, kSpamReply), "final");
+  EXPECT_EQ(Attempt(idle, kSpamReply), "deferred");
+  EXPECT_FALSE(unproven_.TakeDelayDsn(*idle));
+  for (int minute = 1; minute < 60; ++minute) {
+    Pass(absl::Minutes(1));
+    ASSERT_EQ(Due(idle), "waits");
+    ASSERT_TRUE(unproven_.TakeDelayDsn(*idle));
+  }
+  Pass(absl::Minutes(1));
+  EXPECT_EQ(Due(idle), "attempt");
+  EXPECT_EQ(Attempt(idle, kSpamReply), "final");
+}
+
+TEST_F(PathEvidenceTest, ANewLeaderGoesOnWaitingAndANewRouteDoesNot) {
+  const Task task = Mail();
+  task->attempts_before = 1;
+  task->last_rule = RuleName(OutcomeRule::kUnprovenPath);
+  queue::rows::UnitRow unit;
+  unit.set_last_remote(remote_);
+  unit.add_recipients()->set_rule(task->last_rule);
+  unit.mutable_recipients(0)->set_final_after_us(
+      absl::ToUnixMicros(clock_.Now() + absl::Minutes(50)));
+  EXPECT_EQ(Due(task, unit), "waits");
+  SetPolicy(R"(routes { destination: "*" next_hop: "[other.test]" })");
+  EXPECT_EQ(Due(task, unit), "attempt");
+}
+
+TEST_F(PathEvidenceTest, AQuotaThatLetsOneMessageThroughBouncesNoOther) {
+  const Task first = Mail(), second = Mail();
+  for (const Task& task : {first, second, Mail()}) Attempt(task, kSpamReply);
+  Pass(absl::Seconds(10));
+  Attempt(first, "");
+  ASSERT_EQ(InForce(), "");
+  EXPECT_EQ(Attempt(second, kSpamReply), "deferred");
+  Attempt(Mail(), "");
+  EXPECT_EQ(Attempt(second, kSpamReply), "final");
+}
+
+TEST_F(PathEvidenceTest, ARouteForOneSenderIsPausedAlone) {
+  SetPolicy(R"(routes { destination: "*" next_hop: "[mx.test]" }
+      routes { destination: "*" sender: "@shop.test" next_hop: "[mx.test]" })");
+  for (int i = 0; i < 3; ++i) {
+    const Task other = Mail();
+    other->mailer.sender = "ann@other.test";
+    Attempt(other, "");
+    ASSERT_EQ(Attempt(Mail(), kForeignReply), "deferred");
+  }
+  Pass(absl::Seconds(10));
+  ASSERT_EQ(InForce(), "[sender @shop.test]");
+  clock_.Advance(absl::Minutes(1));
+  const Task trial = Mail();
+  ASSERT_TRUE(BecomesTrial(trial));
+  Attempt(trial, "");
+  EXPECT_EQ(InForce(), "");
+}
+
+TEST_F(PathEvidenceTest, NeitherOneSenderNorUnknownRecipientsStartTheFallback) {
+  SetPolicy(
+      R"(routes { destination: "*" next_hop: "[mx.test]" fallback { next_hop: "[b.test]" } })");
+  phase_ = smtp::Phase::kRcpt;
+  for (int i = 0; i < 5; ++i) {
+    const Task other = Mail();
+    other->mailer.sender = "ann@other.test";
+    Attempt(other, "");
+    Refuse(30, "a.test", "Sender address rejected");
+    Pass(absl::Minutes(1));
+  }
+  Attempt(Mail(), "");
+  for (int i = 1; i <= 25; ++i)
+    ASSERT_EQ(Attempt(Mail(format("d{}.test", i)), "User unknown"), i <= 20 ? "final" : "deferred");
+  Pass(absl::Seconds(10));
+  EXPECT_EQ(InForce(), "[next hop mx.test]");
+  EXPECT_EQ(diversions_, 0);
+  Pass(absl::Hours(5));
+  code_ = 451;
+  Refuse(3, "a.test", kForeignReply);
+  Pass(absl::Seconds(10));
+  EXPECT_EQ(diversions_, 1);
+}
+
+TEST_F(PathEvidenceTest, AnMxRefusalIsFinalWithoutARepeat) {
+  SetPolicy("");
+  EXPECT_EQ(Attempt(Mail(), kSpamReply), "final") << "there is no other node";
+  AddNodes();
+  const Task proven = Mail(), quiet = Mail();
+  Attempt(proven, kSpamReply);
+  for (int i = 0; i < 5; ++i) {
+    AttemptAtNode2(Mail(), "");
+    Pass(absl::Minutes(3));
+    ASSERT_EQ(Due(proven), "waits");
+  }
+  Attempt(Mail("b.test"), "");
+  EXPECT_EQ(Due(proven), "bounces");
+  Attempt(quiet, kSpamReply);
+  Pass(UnprovenMail::kQuietWait);
+  EXPECT_EQ(Due(quiet), "bounces");
+}
+
+TEST_F(PathEvidenceTest, ANodeIsPausedIfItStillFailsAfterAnotherHasDelivered) {
+  const std::vector<Task> tasks = RefuseAtMxHosts();
+  ASSERT_EQ(Due(tasks[0]), "node 2");
+  EXPECT_EQ(Due(tasks[1]), "waits");
+  AttemptAtNode2(tasks[0], "");
+  Pass(absl::Seconds(1));
+  EXPECT_EQ(InForce(), "");
+  ASSERT_EQ(Due(tasks[1]), "attempt");
+  Attempt(tasks[1], kSpamReply);
+  Pass(absl::Seconds(1));
+  EXPECT_EQ(InForce(), "[address 192.0.2.1 at next hop *]");
+  EXPECT_EQ(Attempt(Mail(), kForeignReply), "moves");
+}
+
+TEST_F(PathEvidenceTest, MailThatASecondNodeCannotDeliverEitherMovesNoFurther) {
+  const std::vector<Task> tasks = RefuseAtMxHosts();
+  ASSERT_EQ(Due(tasks[0]), "node 2");
+  AttemptAtNode2(tasks[0], kSpamReply);
+  Pass(UnprovenMail::kQuietWait);
+  for (const Task& task : tasks) EXPECT_EQ(Due(task), "bounces");
+  EXPECT_EQ(InForce(), "");
+}
+
+}  // namespace
+}  // namespace holdfast::node
