@@ -46,5 +46,6 @@ Floor CoreFloor();
 Floor HostFloor();
 Floor NodeFloor();
 Floor MixedFloor();
+Floor RefusalsFloor();
 
 }  // namespace holdfast::raft_test

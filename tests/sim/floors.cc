@@ -4,6 +4,7 @@
 #include "tests/sim/host_sim.h"
 #include "tests/sim/mixed_sim.h"
 #include "tests/sim/node_sim.h"
+#include "tests/sim/refusal_sim.h"
 
 namespace holdfast::raft_test {
 namespace {
@@ -57,6 +58,12 @@ NodeSimOptions NodeOptions(const FloorArguments& arguments) {
 std::string SharedArguments(const FloorArguments& arguments) {
   return (arguments.members < 0 ? "" : format(" --members {}", arguments.members)) +
          (arguments.resets < 0 ? "" : format(" --resets {}", arguments.resets));
+}
+
+FloorOutcome OutcomeOf(const ClusterSimResult& result) {
+  std::string tally = format("{:.0f} seconds", result.simulated_seconds);
+  for (const auto& [what, count] : result.counts) tally += format(", {} {}", count, what);
+  return FloorOutcome{result.error, result.hash, tally, result.simulated_seconds};
 }
 
 }  // namespace
@@ -140,13 +147,23 @@ Floor MixedFloor() {
   Floor floor;
   floor.name = "mixed";
   floor.run = [](const FloorArguments& arguments) {
-    const MixedSimResult result = RunMixedSim({.seed = arguments.seed, .trace = arguments.trace});
-    std::string tally = format("{:.0f} seconds", result.simulated_seconds);
-    for (const auto& [what, count] : result.counts) tally += format(", {} {}", count, what);
-    return FloorOutcome{result.error, result.hash, tally, result.simulated_seconds};
+    return OutcomeOf(RunMixedSim({.seed = arguments.seed, .trace = arguments.trace}));
   };
   floor.replay = [](const FloorArguments& arguments) {
     return format("--floor mixed --seed {}", arguments.seed);
+  };
+  return floor;
+}
+
+Floor RefusalsFloor() {
+  Floor floor;
+  floor.name = "refusals";
+  floor.run = [](const FloorArguments& arguments) {
+    return OutcomeOf(
+        RunRefusalSim(DrawRefusalScenario(arguments.seed), {.trace = arguments.trace}));
+  };
+  floor.replay = [](const FloorArguments& arguments) {
+    return format("--floor refusals --seed {}", arguments.seed);
   };
   return floor;
 }

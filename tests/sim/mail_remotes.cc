@@ -50,7 +50,7 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
     peer_.OnWrite([weak = weak_from_this()](std::string_view bytes) {
       if (const auto self = weak.lock()) self->OnWrite(bytes);
     });
-    Say("220 remote ESMTP");
+    if (!ScriptRefuses(RemoteStep::Stage::kGreeting)) Say("220 remote ESMTP");
     return peer_.MakeTransport(executor);
   }
   NodeId node() const { return client_.node; }
@@ -122,16 +122,24 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
   void OnLine(const std::string& line) {
     if (remotes_.Chance(temper().hang_up)) return HangUp();
     if (remotes_.StateOf(destination_) == ServerState::kDown) return HangUp();
+    const bool is_hello = StartsWith(line, "EHLO") || StartsWith(line, "HELO");
+    if (is_hello && ScriptRefuses(RemoteStep::Stage::kEhlo)) return;
     if (StartsWith(line, "EHLO")) return Say("250-remote\r\n250-PIPELINING\r\n250 8BITMIME");
     if (StartsWith(line, "MAIL")) {
       sender_ = PathOf(line);
       accepted_.clear();
       told_recipients_.clear();
-      return Say("250 2.1.0 ok");
+      is_mail_refused_ = ScriptRefuses(RemoteStep::Stage::kMail);
+      if (!is_mail_refused_) Say("250 2.1.0 ok");
+      return;
+    }
+    if (is_mail_refused_ && (StartsWith(line, "RCPT") || StartsWith(line, "DATA"))) {
+      return Say("503 5.5.1 need MAIL first");
     }
     if (StartsWith(line, "RCPT")) return OnRecipient(PathOf(line));
     if (StartsWith(line, "DATA")) {
       if (accepted_.empty()) return Say("554 5.5.1 no valid recipients");
+      if (ScriptRefuses(RemoteStep::Stage::kData)) return;
       in_content_ = true;
       told_recipients_ = accepted_;
       return Say("354 go on");
@@ -144,17 +152,19 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
     Say("250 2.0.0 ok");
   }
 
-  bool ScriptRefuses(RemoteStep::Stage stage, const std::vector<std::string>& recipients,
-                     std::string_view content) {
+  bool ScriptRefuses(RemoteStep::Stage stage, const std::vector<std::string>& recipients = {},
+                     std::string_view content = "") {
     if (remotes_.script_ == nullptr) return false;
     const std::string refusal = remotes_.script_->Refusal(
         {stage, destination_, client_.node, sender_, recipients, content, at_second_host});
-    if (!refusal.empty()) Say(refusal);
-    return !refusal.empty();
+    if (refusal.empty()) return false;
+    Say(refusal);
+    if (remotes_.script_->HangsUp()) HangUp();
+    return true;
   }
 
   void OnRecipient(const std::string& address) {
-    if (ScriptRefuses(RemoteStep::Stage::kRcpt, {address}, "")) return;
+    if (ScriptRefuses(RemoteStep::Stage::kRcpt, {address})) return;
     const bool empty = remotes_.StateOf(destination_) == ServerState::kEmpty;
     remotes_.empty_refusals_ += empty;
     if (empty || IsBad(address)) return Say("550 5.1.1 no such user");
@@ -209,6 +219,7 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
   const bool is_probe_;
   smtp::MemoryPeer peer_;
   std::string input_;
+  bool is_mail_refused_ = false;
   bool in_content_ = false;
   bool gone_ = false;    // Nothing more is heard here.
   bool stalls_ = false;  // And the connection stays.

@@ -63,12 +63,12 @@ struct RemoteClient {
 
 // A step of a transaction, as the remote sees it.
 struct RemoteStep {
-  enum class Stage { kRcpt, kDot };
+  enum class Stage { kGreeting, kEhlo, kMail, kRcpt, kData, kDot };
   Stage stage = Stage::kRcpt;
   size_t server = 0;
   NodeId source;  // The node that has connected.
   std::string sender;
-  std::vector<std::string> recipients;  // One at kRcpt.
+  std::vector<std::string> recipients;  // One at kRcpt, all at kDot, and otherwise none.
   std::string_view content;
   bool at_second_host = false;
 };
@@ -83,6 +83,8 @@ class RemoteScript {
   virtual std::optional<uint16_t> SecondHostOf(size_t server) const = 0;
   // Returns a refusal, or "" to leave the reply to the server's temper.
   virtual std::string Refusal(const RemoteStep& step) = 0;
+  // Whether the server closes the connection after a refusal.
+  virtual bool HangsUp() const { return false; }
 };
 
 class MailRemotes {

@@ -49,6 +49,7 @@ uint64_t DigestOverflowOf(std::string_view digest) {
 }  // namespace
 
 std::string MixedChecker::Refusal(const RemoteStep& step) {
+  if (step.recipients.empty()) return "";
   const std::string& address = step.recipients.front();
   if (step.server == kMixedServers) {
     if (address == kMixedPostmaster && step.content.find(kDigestField) != std::string_view::npos) {

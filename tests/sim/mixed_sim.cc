@@ -1,7 +1,5 @@
 #include "tests/sim/mixed_sim.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <set>
 #include <utility>
@@ -10,30 +8,14 @@
 #include "node/backup_mx/hosted/hosted_tables.h"
 #include "node/outbound/suppression/suppressions.h"
 #include "node/replication/control/pauses.h"
-#include "queue/state/invariants.h"
-#include "smtp/stream/timer.h"
-#include "tests/sim/host_network.h"
 #include "tests/sim/mail_clients.h"
 
 namespace holdfast::raft_test {
 namespace {
 
-constexpr uint32_t kMixedGroups = kMixedNodes;
 constexpr int kMixedMessages = 120;
 // Only bounds a wait for something that MixedChecker has a deadline for.
 constexpr absl::Duration kMixedWaitMax = absl::Hours(2);
-
-// Long timers make simulated time cheap. With short logs, a node that was down needs snapshots.
-raft::GroupHostOptions MixedHostOptions() {
-  raft::GroupHostOptions options;
-  options.tick = absl::Seconds(1);
-  options.heartbeat_ticks = 3;
-  options.election_ticks = 8;
-  options.log_entries_kept = 4;
-  options.snapshots.bytes_per_second = 0;
-  options.snapshots.log_kept_times = 8;
-  return options;
-}
 
 std::string MixedPolicy() {
   std::string policy = format(
@@ -59,43 +41,30 @@ node::TableBatch MixedHostedRows() {
   return batch;
 }
 
-class MixedSim {
+class MixedSim final : DefaultCluster {
  public:
   explicit MixedSim(const MixedSimOptions& options)
-      : options_(options),
-        rng_(options.seed),
+      : DefaultCluster(options.seed, options.trace),
+        options_(options),
         mail_rng_(options.seed ^ 0x6D61696C),
-        trace_(loop_, options.trace),
-        checker_(
-            voters_, [this](NodeId id) -> const raft::SimImage& { return NodeOf(id).durable(); },
-            [this](NodeId id) -> const raft::SimImage& { return NodeOf(id).disk().now(); },
-            [this](NodeId id) -> raft::Store& { return NodeOf(id).store(); }),
-        mail_(
-            {[this](const std::string& what) { checker_.Fail(what); },
-             [this](const raft::BodyKey& body, raft::LogIndex by) { checker_.OnEnded(body, by); }}),
         hosts_(options.seed),
-        mixed_({shared_, hosts_, mail_, counts_, kMixedGroups,
+        mixed_({shared_, hosts_, mail_, counts_, kGroups,
                 [this](size_t domain) { return WasPaused(domain); }},
                {options.checks.reported, options.checks.delay && !has_crashes(),
                 options.checks.repair}) {
-    smtp::TimerClock::Simulate(&timers_);
     for (size_t server = 0; server <= kMixedServers; ++server) remotes_.Add({});
     remotes_.Follow(mixed_);
     mail_.Watch([this](const queue::Event& event) { OnEvent(event); });
-    MakeNodes();
+    MakeNodes(MixedPolicy(), options.level);
   }
-  ~MixedSim() {
-    StopAll();
-    nodes_.clear();
-    rmdir(cluster_.notes_directory.c_str());
-    smtp::TimerClock::Simulate(nullptr);
-  }
+  ~MixedSim() override { StopAll(); }
 
-  MixedSimResult Run() {
-    for (const auto step : {&MixedSim::Configure, &MixedSim::SendMail, &MixedSim::Repair,
-                            &MixedSim::Expire, &MixedSim::CheckRows}) {
+  ClusterSimResult Run() {
+    for (const auto step :
+         {&MixedSim::Configure, &MixedSim::SendMail, &MixedSim::Repair, &MixedSim::Expire}) {
       if (!failed()) (this->*step)();
     }
+    if (!failed()) CheckRows();
     counts_["events"] = loop_.events();
     return {failed() ? format("{}\n  {}", checker_.error(), hosts_.Describe()) : "", trace_.hash(),
             counts_, absl::ToDoubleSeconds(loop_.now() - skipped_)};
@@ -104,75 +73,14 @@ class MixedSim {
  private:
   bool is_idle() const { return options_.seed % 4 == 0; }
   bool has_crashes() const { return options_.seed % 4 == 2; }
-  bool failed() const { return !checker_.error().empty(); }
   bool is_reported() const { return mixed_.Unreported().empty(); }
-  HostNode& NodeOf(NodeId id) { return *nodes_[id.value() - 1]; }
-  static MailNode& Inside(HostNode& node) { return static_cast<MailNode&>(node.inside()); }
-  bool All(const std::function<bool(MailNode&)>& holds) {
-    return std::ranges::all_of(
-        nodes_, [&](const auto& node) { return node->running() && holds(Inside(*node)); });
-  }
-
-  void MakeNodes() {
-    raft::GroupHostOptions host = MixedHostOptions();
-    cluster_.queue_groups = kMixedGroups;
-    cluster_.timing.tick = host.tick;
-    cluster_.timing.election_min = host.tick * host.election_ticks;
-    cluster_.policy_text = MixedPolicy();
-    cluster_.raised_level = options_.level;
-    cluster_.pools = true;
-    cluster_.notes_directory = MakeNotesDirectory();
-    cluster_.tls = *smtp::TlsContext::LoadClient({.verify = false, .roots_file = {}});
-    cluster_.on_snapshot = [this](GroupId group) {
-      ++counts_[group == kControlGroup ? "snapshots of the control group"
-                                       : "snapshots of a queue group"];
-    };
-    const auto make = [this](HostNode& node) {
-      return std::make_unique<MailNode>(node, cluster_, voters_, rng_.Next() | 1);
-    };
-    for (const NodeId id : voters_) {
-      host.self = id;
-      nodes_.push_back(std::make_unique<HostNode>(shared_, host, voters_, kMixedGroups,
-                                                  MailLinks(network_, remotes_), make,
-                                                  absl::FromUnixSeconds(1'800'000'000)));
-      network_.Join(*nodes_.back());
-    }
-  }
-
-  void RunFor(absl::Duration time) {
-    const absl::Duration end = loop_.now() + time;
-    while (!failed() && loop_.RunOne(end)) checker_.SetNow(loop_.now());
-  }
-
-  // Returns whether `done` has become true within `limit`.
-  bool Await(absl::Duration limit, const std::function<bool()>& done) {
-    for (const absl::Duration end = loop_.now() + limit; !failed() && loop_.now() < end;) {
-      CountPauses();
-      if (done()) return true;
-      RunFor(absl::Seconds(5));
-    }
-    return false;
-  }
 
   void Configure() {
-    for (const auto& node : nodes_) node->Start();
-    MailNode& first = Inside(*nodes_.front());
-    const bool configured = Await(absl::Minutes(5), [&] {
-      if (!first.ready()) return false;
-      if (first.level().agreed() < options_.level) {
-        first.RaiseLevel();
-      } else if (first.policy_version() < 2) {
-        first.ApplyPolicy(MixedPolicy() + options_.more_policy);
-      } else if (first.state().policy.Current()->hosted_domains()->empty()) {
-        first.tables().Write(MixedHostedRows(), [](const absl::StatusOr<uint64_t>&) {});
-      } else {
-        uint32_t group = 0;
-        return All([&group](MailNode& node) { return node.leads(GroupId(++group)); });
-      }
+    Form(MixedPolicy() + options_.more_policy, [](MailNode& first) {
+      if (!first.state().policy.Current()->hosted_domains()->empty()) return true;
+      first.tables().Write(MixedHostedRows(), [](const absl::StatusOr<uint64_t>&) {});
       return false;
     });
-    if (!configured)
-      checker_.Fail("the cluster cannot be configured, or its leaders are not spread");
   }
 
   MixedMessage DrawMessage(size_t domain) {
@@ -205,26 +113,14 @@ class MixedSim {
       if (message.dsn == MixedMessage::Dsn::kDeclined) recipient.notify = {.never = true};
     }
     smtp::FinalFacts facts;
-    facts.message_id = format("<t{}@client.test>", token);
-    const std::string content = format("Message-ID: {}\r\n\r\nText\r\n", facts.message_id);
-    facts.bytes = facts.content.bytes = content.size();
-    facts.content.ends_with_crlf = true;
     if (message.is_bulk) envelope->stream = "bulk";
     if (message.is_quarantined) {
       facts.filtered.emplace().envelope = envelope;
       facts.filtered->hold_reason = kMilterHoldReason;
     }
     mixed_.OnSubmit(message);
-    mail_.OnSubmit(token, addresses, content);
     if (message.dsn != MixedMessage::Dsn::kDelivered) mail_.ExpectNoDsn(token);
-    Inside(node).Submit(
-        envelope, {std::make_shared<const std::string>(content)}, facts,
-        [this, &node, token](const absl::StatusOr<std::string>& queue_id) {
-          mail_.OnAnswer(token, queue_id);
-          if (queue_id.ok()) return Inside(node).GoesOn(*queue_id);
-          if (!has_crashes())
-            checker_.Fail(format("mail is refused: {}", Message(queue_id.status())));
-        });
+    SubmitTo(node, envelope, facts, /*must_accept=*/!has_crashes());
   }
 
   void SendMail() {
@@ -347,36 +243,10 @@ class MixedSim {
     if (!open.empty()) checker_.Fail(open);
   }
 
-  void CheckRows() {
-    const auto has_applied_all = [this](const auto& node) {
-      return node->running() &&
-             std::ranges::all_of(node->host().Statuses(), [this](const auto& status) {
-               return status.applied == checker_.committed(status.group);
-             });
-    };
-    if (!Await(absl::Minutes(5), [&] { return std::ranges::all_of(nodes_, has_applied_all); })) {
-      return checker_.Fail("a node does not catch up");
-    }
-    mail_.OnSettled();
-    for (const GroupId group : nodes_.front()->groups()) {
-      const auto rows = [group](HostNode& node) {
-        (void)node.store().WriteRows(group);  // A failure shows as different rows.
-        return node.disk().now().groups.at(group).current_rows();
-      };
-      for (const auto& node : nodes_) {
-        if (rows(*node) != rows(*nodes_.front())) checker_.Fail("the rows of two nodes differ");
-      }
-      if (group == kControlGroup) continue;
-      mail_.OnSettled(group, voters_.front(), rows(*nodes_.front()));
-      for (const std::string& finding : queue::CheckInvariants(mail_.rows(group)))
-        checker_.Fail(finding);
-    }
-  }
-
   void Disturb() {
     loop_.After(absl::Seconds(30) * rng_.Unit(), [this] {
       if (repaired_) return;
-      const GroupId group(static_cast<uint32_t>(rng_.Below(kMixedGroups + 1)));
+      const GroupId group(static_cast<uint32_t>(rng_.Below(kGroups + 1)));
       if (rng_.OneIn(2)) CrashLeader(group);
       const NodeId target(rng_.Between(1, kMixedNodes));
       for (const auto& node : nodes_) {
@@ -397,12 +267,6 @@ class MixedSim {
                          [this, node = node.get(), skipped = skipped_] {
                            if (skipped == skipped_) node->Start();
                          });
-    }
-  }
-
-  void StopAll() {
-    for (const auto& node : nodes_) {
-      if (node->running()) node->Crash();
     }
   }
 
@@ -427,7 +291,7 @@ class MixedSim {
     return pause != nullptr && pause->until > first.clock().Now() - absl::Minutes(1);
   }
 
-  void CountPauses() {
+  void Observe() override {
     if (!nodes_.front()->running()) return;
     const auto pauses = Inside(*nodes_.front()).state().policy.Current()->pauses();
     if (pauses == nullptr) return;
@@ -438,22 +302,9 @@ class MixedSim {
   }
 
   const MixedSimOptions options_;
-  const std::vector<NodeId> voters_ = {NodeId(1), NodeId(2), NodeId(3)};
-  Random rng_;
   Random mail_rng_;  // Separate, so that a change of the product leaves a seed's mail as it is.
-  SimLoop loop_;
-  SimTrace trace_;
-  SimClock timers_{loop_, absl::Seconds(1'000'000)};
-  HostChecker checker_;
-  const SimShared shared_{loop_, trace_, rng_, checker_};
-  MailChecker mail_;
-  MixedCounts counts_;
   MixedHosts hosts_;
   MixedChecker mixed_;
-  MailRemotes remotes_{loop_, trace_, rng_, mail_};
-  MailCluster cluster_{mail_, remotes_};
-  HostNetwork network_{shared_};
-  std::vector<std::unique_ptr<HostNode>> nodes_;
   bool repaired_ = false;
   absl::Duration skipped_;            // While all nodes were stopped.
   std::set<queue::QueueId> notices_;  // Queued mail that the relay wrote.
@@ -462,6 +313,6 @@ class MixedSim {
 
 }  // namespace
 
-MixedSimResult RunMixedSim(const MixedSimOptions& options) { return MixedSim(options).Run(); }
+ClusterSimResult RunMixedSim(const MixedSimOptions& options) { return MixedSim(options).Run(); }
 
 }  // namespace holdfast::raft_test

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "node/replication/control/feature_level.h"
+#include "tests/sim/default_cluster.h"
 #include "tests/sim/mixed_checker.h"
 
 namespace holdfast::raft_test {
@@ -23,13 +24,6 @@ struct MixedSimOptions {
   MixedChecks checks = {};
 };
 
-struct MixedSimResult {
-  std::string error;  // Empty if all checks held.
-  uint64_t hash = 0;
-  MixedCounts counts;
-  double simulated_seconds = 0;  // While the nodes ran.
-};
-
-MixedSimResult RunMixedSim(const MixedSimOptions& options);
+ClusterSimResult RunMixedSim(const MixedSimOptions& options);
 
 }  // namespace holdfast::raft_test

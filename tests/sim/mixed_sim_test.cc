@@ -20,7 +20,7 @@ class MixedSimTest : public testing::Test {
 TEST_F(MixedSimTest, NoMailIsLostOrHeldUp) {
   MixedCounts sum;
   for (const uint64_t seed : {1, 2, 3, 4, 5, 8, 19, 23, 27}) {
-    const MixedSimResult result = RunMixedSim({.seed = seed});
+    const ClusterSimResult result = RunMixedSim({.seed = seed});
     EXPECT_EQ(result.error, "") << "ops/dev sim --floor mixed --seed " << seed;
     for (const auto& [what, count] : result.counts) sum[what] += count;
   }
@@ -34,7 +34,7 @@ TEST_F(MixedSimTest, NoMailIsLostOrHeldUp) {
 }
 
 TEST_F(MixedSimTest, AMassFailurePausesBulkMailAndSuppressesNobody) {
-  MixedSimResult result = RunMixedSim({.seed = 6});
+  ClusterSimResult result = RunMixedSim({.seed = 6});
   EXPECT_EQ(result.error, "");
   for (const char* what :
        {"delivered after a mass failure", "crashes", "snapshots of the control group"}) {

@@ -6,6 +6,7 @@
 //   --floor core|host|node|both  core: groups of cores; host: whole GroupHosts on simulated stores;
 //                                node: whole relay nodes; both: the first two
 //   --floor mixed                whole nodes, and servers that accept only some mail
+//   --floor refusals             whole nodes, and servers that refuse all mail in any words
 //   --from N                     the first seed of the latter two
 //   --jobs N                     processes that share the seeds
 //   --twice-in N                 one seed in N is run twice, and must be equal (default 10)
@@ -109,7 +110,7 @@ bool Parse(int argc, char** argv, Arguments& arguments) {
   }
   const bool known = arguments.floor == "core" || arguments.floor == "host" ||
                      arguments.floor == "node" || arguments.floor == "mixed" ||
-                     arguments.floor == "both";
+                     arguments.floor == "refusals" || arguments.floor == "both";
   return known && arguments.jobs > 0 && arguments.twice_in > 0 &&
          arguments.run.partial <= static_cast<int>(kPartialKinds) &&
          (arguments.seed > 0) + (arguments.seeds > 0) + (arguments.minutes > 0) == 1;
@@ -226,8 +227,8 @@ int Main(int argc, char** argv) {
     std::fprintf(
         stderr,
         "usage: raft_sim --seed N [--trace] | --seeds N | --minutes N\n"
-        "  [--floor core|host|node|mixed|both] [--from N] [--jobs N] [--twice-in N] [--steps N]\n"
-        "  [--nodes N] [--voters N] [--seconds N] [--members 0|1] [--aim 0|1]\n"
+        "  [--floor core|host|node|mixed|refusals|both] [--from N] [--jobs N] [--twice-in N]\n"
+        "  [--steps N] [--nodes N] [--voters N] [--seconds N] [--members 0|1] [--aim 0|1]\n"
         "  [--leaves 0|1] [--resets 0|1|2] [--partial 0..6] [--mutation N]\n");
     return 2;
   }
@@ -239,6 +240,7 @@ int Main(int argc, char** argv) {
   if (chosen == "host" || chosen == "both") floors.push_back(HostFloor());
   if (chosen == "node") floors.push_back(NodeFloor());
   if (chosen == "mixed") floors.push_back(MixedFloor());
+  if (chosen == "refusals") floors.push_back(RefusalsFloor());
   // Whole minutes would round the share of each floor down, even to zero.
   const std::chrono::milliseconds all_of_it = std::chrono::minutes(arguments.minutes);
   Counts sum;

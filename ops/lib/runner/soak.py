@@ -84,7 +84,7 @@ def all_parts(minutes: int, rounds: int, labels: list[str]) -> list[Part]:
         script("cluster upgrade", "remote/rolling.py --release 0.2.0"),
         script("distant sites", f"remote/sites.py --minutes {minutes}"),
         *(dev(f"simulation {floor}", f"sim --minutes {minutes} --from {fresh} --floor {floor}")
-          for floor in ("core", "host", "node", "mixed")),
+          for floor in ("core", "host", "node", "mixed", "refusals")),
         script("overload", "cluster/overload.py"),
         script("partial failures", "cluster/partial_failures.py --drop"),
         script("replays", "cluster/replay.py"),

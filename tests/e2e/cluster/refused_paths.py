@@ -1,0 +1,219 @@
+"""A next hop refuses the relay, or all receivers refuse one node, in words that suggest another cause.
+
+Each case has its own nodes, with the default settings. `ops/dev sim --floor refusals` tries generated replies.
+"""
+
+import concurrent.futures
+import contextlib
+import dataclasses
+import smtplib
+import sys
+from collections.abc import Callable
+from typing import Any
+
+import cases
+import cluster
+import dns_responder
+import harness
+import netns
+import scripted_smtp
+import tools
+from cases import expect, expect_equal, wait_until
+from dns_responder import MX, A, Answer
+
+SECONDS = 180
+SENDER = "app@corp.example"
+SOURCES = ("192.0.2.1", "192.0.2.2", "192.0.2.3")
+DOMAINS = [f"far{number}.example" for number in range(40)]
+SUSPENDED = '550 Outgoing mail from "corp.example" has been suspended.'
+QUOTA = "550 User has exceeded outgoing email quota"
+HOUR_LIMIT = "550 send spam mail rejected: exceeded hour limit"
+S3150 = ("550 5.7.1 Unfortunately, messages from [192.0.2.1] weren't sent. Please contact your Internet service "
+         "provider since part of their network is on our block list (S3150).")
+DISABLED = "554 5.7.1 Outbound mail is disabled for this server"
+LISTED = "554 5.7.1 Service unavailable; client host blocked using zen.spamhaus.org"
+
+
+def mailboxes(count: int, domains: list[str]) -> list[str]:
+    return [f"user{number}@{domains[number % len(domains)]}" for number in range(count)]
+
+
+def send(node: harness.Node, recipients: list[str]) -> list[str]:
+    with smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", SECONDS) as client:
+        for recipient in recipients:
+            client.sendmail(SENDER, [recipient], f"From: {SENDER}\r\nSubject: {recipient}\r\n\r\nHello\r\n")
+    return recipients
+
+
+def wait_without_bounces(nodes: list[harness.Node], condition: Callable[[], Any], what: str) -> Any:
+    def holds() -> Any:
+        result = condition()
+        bounces = [line for node in nodes for line in node.log_text().splitlines() if "event=bounced" in line]
+        expect(not bounces, f"{len(bounces)} bounces instead of {what}: {bounces[:1]}")
+        return result
+    return wait_until(holds, SECONDS, lambda: f"{what}:\n{nodes[0].cli('overview', check=False).stdout}", 1)
+
+
+def wait_delivered(nodes: list[harness.Node], host: scripted_smtp.Host, recipients: list[str]) -> None:
+    wait_without_bounces(nodes, lambda: set(recipients) <= set(host.delivered()), f"delivery to {host.hop}")
+    expect_equal(sorted(one for one in host.delivered() if one in recipients), sorted(recipients), "copies")
+
+
+def problems_with(node: harness.Node, words: str) -> list[str]:
+    problems = [f"{one['kind']}: {one['subject']}: {one['text']}" for one in node.cli_json("overview")["concerns"]]
+    return [one for one in problems if words in one]
+
+
+def expect_one_problem(node: harness.Node, words: str, place: str) -> None:
+    """Exactly one problem quotes these words of the reply, and it names the place."""
+    wait_without_bounces([node], lambda: [place in one for one in problems_with(node, words)] == [True],
+                         f"one problem with `{words}`, about {place}")
+
+
+def start_node(stack: contextlib.ExitStack, options: harness.NodeOptions) -> harness.Node:
+    node: harness.Node = stack.enter_context(harness.Node(options))
+    node.start()
+    return node
+
+
+def start_smarthost(stack: contextlib.ExitStack, route: str = "",
+                    policy: str = "") -> tuple[harness.Node, scripted_smtp.Host]:
+    """Returns a node and its provider, which has accepted a message."""
+    provider = stack.enter_context(scripted_smtp.Host("198.51.100.1"))
+    node = start_node(stack, harness.NodeOptions(
+        defaults=True, policy_extra=f'routes {{ destination: "*" next_hop: "{provider.hop}" {route} }} {policy}'))
+    wait_delivered([node], provider, send(node, ["first@far0.example"]))
+    return node, provider
+
+
+def start_mx_hosts(stack: contextlib.ExitStack, route: str = "") -> tuple[harness.NodeOptions, scripted_smtp.Host]:
+    """One server plays all MX hosts. That of DOMAINS[N] has its own name, and the address 198.18.N.25."""
+    hosts = stack.enter_context(scripted_smtp.Host("0.0.0.0"))
+    zone = {}
+    for number, domain in enumerate([*DOMAINS, "corp.example"]):
+        zone[domain] = Answer(((MX, f"10 mx.{domain}"),))
+        zone[f"mx.{domain}"] = Answer(((A, f"198.18.{number}.25"),))
+    dns = stack.enter_context(dns_responder.Responder(zone))
+    return harness.NodeOptions(
+        defaults=True, node_extra=f'resolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n',
+        policy_extra=f'routes {{ destination: "*" next_hop: "mx" port: {hosts.port} {route} }}'), hosts
+
+
+def all_mail_takes_the_fallback(stack: contextlib.ExitStack, verb: str, reply: str) -> None:
+    fallback = stack.enter_context(scripted_smtp.Host("198.51.100.2"))
+    node, provider = start_smarthost(stack, f'fallback {{ next_hop: "{fallback.hop}" }}')
+    provider.answers[verb] = reply
+    wait_delivered([node], fallback, send(node, mailboxes(12, DOMAINS[:4])))
+    expect_one_problem(node, reply[-18:], provider.address)
+
+
+def all_mail_waits_for_the_provider(stack: contextlib.ExitStack) -> None:
+    node, provider = start_smarthost(stack)
+    provider.answers["RCPT"] = QUOTA
+    sent = send(node, mailboxes(12, DOMAINS[:4]))
+    wait_without_bounces([node], lambda: "next_hop_pause" in node.cli("action", "list").stdout, "a pause")
+    expect_one_problem(node, "outgoing email quota", provider.address)
+    provider.answers.clear()
+    wait_delivered([node], provider, sent)
+
+
+def only_the_blocking_domain_takes_the_fallback(stack: contextlib.ExitStack) -> None:
+    fallback = stack.enter_context(scripted_smtp.Host("198.51.100.2"))
+    options, hosts = start_mx_hosts(stack, f'fallback {{ next_hop: "{fallback.hop}" }}')
+    hosts.answers["MAIL"] = lambda session: S3150 if session.address == "198.18.0.25" else None
+    node = start_node(stack, options)
+    wait_delivered([node], hosts, send(node, ["first@far1.example"]))
+    wait_delivered([node], fallback, send(node, mailboxes(12, DOMAINS[:1])))
+    wait_delivered([node], hosts, send(node, mailboxes(3, DOMAINS[1:])))
+    expect_one_problem(node, "Unfortunately, messages from", DOMAINS[0])
+
+
+def the_sender_soon_has_the_reason(stack: contextlib.ExitStack, reply: str) -> None:
+    node, provider = start_smarthost(stack, policy='retry { waits: "2s" }')
+    reason, refused = reply.split()[-1], []
+
+    def answer(session: scripted_smtp.Session) -> str | None:
+        if SENDER not in session.last["MAIL"]:
+            return None
+        refused.append(session.number)
+        return reply
+
+    def has_bounced() -> bool:
+        expect(len(refused) <= 2, f"the content was sent {len(refused)} times")
+        return any(b"Action: failed" in one.content and reason.encode() in one.content for one in provider.taken)
+    provider.answers["DOT"] = answer
+    send(node, ["user@far0.example"])
+    cases.expect_within(has_bounced, 120, "a DSN with the reason", 0.5)
+    expect_equal(len(refused), 2, "transmissions of the content")
+    expect_equal(problems_with(node, provider.address), [], "problems of a provider that works")
+
+
+class Nodes(cluster.Cluster):
+    def __init__(self, options: harness.NodeOptions) -> None:
+        self.sources = iter(SOURCES)
+        super().__init__(len(SOURCES), options)
+
+    def make_node(self, options: harness.NodeOptions) -> harness.Node:
+        options.node_extra += f'attempts {{ source_addresses: "{next(self.sources)}" }}\n'
+        return harness.Node(options)
+
+
+def mail_leaves_through_the_other_nodes(stack: contextlib.ExitStack) -> None:
+    options, hosts = start_mx_hosts(stack)
+    hosts.answers["DOT"] = lambda session: (
+        DISABLED if session.socket.getpeername()[0] == SOURCES[1] else None)
+    # The load of the test machine must not move the groups of node 2.
+    three = stack.enter_context(Nodes(dataclasses.replace(options, overload=options.overload.replace("12s", "10s"))))
+    three.start()
+    three.wait_home()
+    recipients = mailboxes(47, DOMAINS)
+    sent = [one for node in three.nodes for one in send(node, recipients)]
+    wait_without_bounces(three.nodes, lambda: sum(one in sent for one in hosts.delivered()) >= len(sent), "delivery")
+    wait_delivered(three.nodes, hosts, sent)
+    expect_one_problem(three.nodes[0], "Outbound mail is disabled", SOURCES[1])
+
+
+def why_and_explain_agree(stack: contextlib.ExitStack, reply: str) -> None:
+    node, provider = start_smarthost(stack)
+    provider.answers["DOT"] = reply
+    send(node, ["user@far0.example"])
+    wait_without_bounces([node], lambda: "event=deferred" in node.log_text(), "a deferral")
+    queue_id = node.cli_json("queue", "list", "--destination", "far0.example")["messages"][0]["queue_id"]
+    why = " ".join(node.cli("queue", "why", queue_id).stdout.split())
+    explained = node.cli_json("explain", "--reply", reply, "--stage", "data", "--configured")
+    for part in (f"outcome rule {explained['outcome_rule']}", explained["action"].partition(";")[0]):
+        expect(part in why, f"`{part}` is not in: {why}")
+
+
+CASES: dict[str, tuple[Any, ...]] = {
+    "a suspended account takes the fallback": (all_mail_takes_the_fallback, "RCPT", SUSPENDED),
+    "a used quota waits for the provider": (all_mail_waits_for_the_provider,),
+    "an hourly limit that says spam takes the fallback": (all_mail_takes_the_fallback, "DOT", HOUR_LIMIT),
+    "only a blocking domain takes the fallback": (only_the_blocking_domain_takes_the_fallback,),
+    "a quiet smarthost refuses unsolicited mail": (the_sender_soon_has_the_reason, "550 5.7.1 Refused as unsolicited"),
+    "a quiet smarthost refuses a loop": (the_sender_soon_has_the_reason, "554 5.4.6 Routing loop detected"),
+    "port 25 of one node is intercepted": (mail_leaves_through_the_other_nodes,),
+    "why and explain agree on an unclear reply": (why_and_explain_agree, "554 Transaction failed"),
+    "why and explain agree on a block list": (why_and_explain_agree, LISTED),
+}
+
+
+def with_stack(case: Callable[..., None], *arguments: str) -> None:
+    with contextlib.ExitStack() as stack:
+        case(stack, *arguments)
+
+
+def main() -> int:
+    counter = cases.from_arguments(__doc__)
+    netns.require()
+    tools.must("ip", "link", "set", "lo", "up")
+    for network in ("192.0.2.0/24", "198.51.100.0/24", "198.18.0.0/16"):
+        tools.must("ip", "route", "add", "local", network, "dev", "lo")
+    with concurrent.futures.ThreadPoolExecutor(len(CASES)) as pool:
+        for name, case in CASES.items():
+            pool.submit(counter.run, name, with_stack, *case)
+    return counter.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
