@@ -103,7 +103,7 @@ def _fill_dead_letters(world):
     def remove(recipient):
         node.cli("queue", "remove", "--recipient", recipient, "--reason", "a sample", "--yes")
     _during_final_dot(world, lambda: _send(node, REMOVED), lambda _: remove(REMOVED))
-    world.receiver.answers = {"DOT": "554 5.6.0 Malformed message"}
+    world.receiver.answers = {"DOT": "554 5.3.4 Message too big"}
     failed = _send(node, REDELIVERED)
     wait_output(node, f"kept list {failed}", "bounced")
     _during_final_dot(world, lambda: node.cli("redeliver", failed), lambda _: remove(REDELIVERED))

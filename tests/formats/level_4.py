@@ -41,6 +41,7 @@ console_requires_totp: true
 dead_letters {{ keep_failed: "9d" keep_removed: "2d" quarantine_expiry: "1s" digest_delay: "1s" digest_interval: "1s" }}
 inbound_checks {{ name: "unwanted" senders: "spam.test" require: FQDN_HELO text: "refused by a sample" }}
 reply_rules {{ match: "locker" cause: "mailbox_full" }}
+reply_rules {{ match: "malformed message" cause: "content" }}
 domain_profiles {{ name: "sample" verify: LIST_ONLY probe_interval: "1s" recipient_delimiter: "-" }}
 routes {{ destination: ".routed.test" next_hop: "[127.0.0.1]:{WRONG_PORT}" keep_provider_fields: true }}
 destinations {{ destination: "expired.test" retry {{ waits: "1s" expiry: "2s" }} }}

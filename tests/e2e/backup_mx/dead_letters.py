@@ -20,6 +20,7 @@ from hosted_world import DOMAIN, SECONDS, TRUSTED, World
 ALICE, CONTACT, POSTMASTER = f"alice@{DOMAIN}", "contact@outside.test", "operator@outside.test"
 SOON = 'dead_letters { digest_delay: "1s" digest_interval: "1s" }'
 REFUSAL, SPAM = "554 5.6.0 Malformed message", "554 5.7.1 Spam message rejected"
+TOO_BIG = "554 5.3.4 Message too big"  # It bounces mail even at a smarthost that accepts nothing.
 
 
 def accept(world, recipient, identity, **more):
@@ -60,7 +61,8 @@ def unreported_mail_is_recovered():
     answers = {"DOT": lambda session: SPAM if b"Subject: spam" in session.content else REFUSAL}
     with scripted_smtp.Host(answers=answers) as wrong, scripted_smtp.Host() as outside, World(
             3, policy=SOON, domains=(), postfix_primary=False,
-            routes={"*": wrong.hop, "outside.test": outside.hop}) as world:
+            routes={"far.test": wrong.hop, "shop.test": wrong.hop, "*": wrong.hop,
+                    "outside.test": outside.hop}) as world:
         node = world.nodes[1]
         world.host(DOMAIN, "--contact", CONTACT, primary=wrong.hop)
         world.load_recipients([ALICE])
@@ -122,7 +124,7 @@ def removed_mail_is_restored():
 
 
 def a_suspended_user_is_skipped():
-    with tempfile.TemporaryDirectory() as directory, scripted_smtp.Host(answers={"DOT": REFUSAL}) as wrong, \
+    with tempfile.TemporaryDirectory() as directory, scripted_smtp.Host(answers={"DOT": TOO_BIG}) as wrong, \
             harness.Node(smtp_auth.secured_options(directory, wrong)) as node:
         node.start()
         node.wait_admin_service()

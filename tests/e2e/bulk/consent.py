@@ -216,7 +216,7 @@ def requests_with_one_campaign_are_one_mailing(world):
 
 
 def failed_and_removed_rows_can_be_sent_again(world):
-    world.sink.refuse("again.test", "554 5.6.0 Content rejected")
+    world.sink.refuse("again.test", "554 5.3.4 Message too big")
     world.sink.refuse("removed.test", "451 4.2.1 Try later")
     people = 'E-Mail;Code\n+a@again.test;"=1,""2"""\nb@removed.test;B\nc@fine.test;C\n'
     mailing = mailings.send(world, people, "Code", "--no-wait", text="{{code}}")["mailing"]["id"]

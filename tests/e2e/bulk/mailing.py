@@ -26,6 +26,7 @@ PEOPLE = [["Name", "E-Mail", "Customer No", "Note"],
           ["Berg, Bo", "bo@two.example", "00007", "First line\nsecond line"],
           ["Zoë O’Neil", "zoe@one.example", "1.50", "10 €; <b>&</b>"]]
 POLICY = """streams { name: "news" kind: BULK unsubscribe_url: "https://mail.shop.example" }
+reply_rules { match: "mailbox full" cause: "mailbox_full" }
 streams { name: "owned" kind: BULK users: "shop" }
 streams { name: "warming" kind: BULK pool: "new" expiry: "2d" }
 pools { name: "new" addresses { ip: "127.0.0.40" ehlo_name: "m1.shop.example"

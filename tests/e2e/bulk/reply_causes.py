@@ -90,7 +90,7 @@ def explain_takes_the_context(world):
     expect_equal(explained(world, "550 5.1.1 User unknown", "--stage", "mail")["bounce_class"], "policy", "at MAIL")
     expect_equal(explained(world, "550-No such\r\n550 user")["cause"], "unknown_recipient", "two lines")
     ended = explained(world, "550 Your subscription has ended", "--stage", "data", "--configured")
-    expect("first deferred" in ended["action"], ended)
+    expect("the mail is deferred until" in ended["action"], ended)
     basic = explained(world, "550 5.7.30 Basic authentication is not supported", "--stage", "auth")
     expect("oauth" in basic["advice"], basic)
     for flags in ([], ["--reply", "250 Ok"], ["--reply", ""], ["--reply", "550 x", "--stage", "y"],
@@ -132,6 +132,8 @@ def field_manual(world):
 def main():
     counter = cases.from_arguments(__doc__)
     with bulk_world.World(policy=reports.STREAM) as world:
+        # At the route for "*", most refusals would first be deferred.
+        world.set_policy(f'{reports.STREAM}routes {{ destination: ".test" next_hop: "[127.0.0.1]:{world.sink.port}" }}')
         for reply, bounce_class in CLASSES.items():
             counter.run(f"{bounce_class}: {reply}", has_class, world, reply, bounce_class)
         counter.run("explain --reply takes the stage and the kind of host", explain_takes_the_context, world)

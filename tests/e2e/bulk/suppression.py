@@ -166,6 +166,7 @@ def only_an_unknown_recipient_suppresses(world):
 
 
 def five_full_mailboxes_suppress(world):
+    world.set_policy(f'{POLICY}routes {{ destination: "full.test" next_hop: "[127.0.0.1]:{world.sink.port}" }}')
     world.sink.refuse("full.test", "552 5.2.2 Mailbox full")
     ends = [outcome(world, "a@full.test", fields=f"X-Holdfast-Campaign: issue-{number}\r\n") for number in range(5)]
     expect_equal(ends, ["bounced"] * 5, "the first five")

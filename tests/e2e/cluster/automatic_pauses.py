@@ -138,8 +138,14 @@ def unrecognized_words_are_compared_between_two_nodes(world):
     world.host.wait_for(sent)
     expect_equal(action["subject"], f"address {ADDRESSES[2]} at terse.test", "the subject")
     world.end(action)
-    world.host.rule = lambda *_: "550 Zugriff verweigert"
+    world.host.rule = lambda _, __, to: "550 Zugriff verweigert" if to.endswith("@closed.test") else None
     refused = world.send(["closed.test"], "ann@office.test")
+
+    def have_bounced():
+        world.send(["open.test"])  # This mail shows that the paths work.
+        return all(any(to.encode() in one.content and b"Action: failed" in one.content for one in world.office.taken)
+                   for to in refused)
+    wait_until(have_bounced, SECONDS, "DSNs", 1)
     harness.wait_empty(world.cluster.nodes)
     expect_equal([[one[1] for one in world.host.asked].count(to) for to in refused], [2, 2, 2], "attempts")
 

@@ -57,7 +57,7 @@ def mail_that_fails_on_full_disks_is_reported(world):
         client.rcpt("user@late.test")
         queue_id = re.search(r"\b[0-9A-Z]{16}\b", client.data("Subject: late\r\n\r\nx\r\n")[1].decode())[0]
     with small_disks.filled(world.nodes):
-        world.sink.refuse("late.test", "554 5.6.0 Malformed message")
+        world.sink.refuse("late.test", "554 5.3.4 Message too big")
         wait_reported(world, queue_id, 2)
     wait_until(lambda: losses_in_digests(world) == 2, SECONDS, "digests report both losses")
 

@@ -30,7 +30,7 @@ class DeadLetter:
         self.content = smtp_client.make_message(name, "a@shop.test", f"user@{domain}", 500) + b"".join(
             line + b"\r\n" for line in (damage_world.mark_of(name),
                                         *(secrets.token_urlsafe(73).encode() for _ in range(size // 100))))
-        sink.refuse(domain, "554 5.6.0 Malformed message" if kind == "unreported" else "451 4.2.0 Later")
+        sink.refuse(domain, "554 5.3.4 Message too big" if kind == "unreported" else "451 4.2.0 Later")
         with smtplib.SMTP(node.options.address, node.smtp_port, "client.test", SECONDS, (source, 0)) as client:
             client.sendmail("", [f"user@{domain}"], self.content)
 
