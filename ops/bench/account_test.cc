@@ -1,4 +1,4 @@
-// The account sees each fault that it is there to see, as ops/lib/results/account_test.py asks of the other
+// The account sees each fault that it is there to see, as account_test.py asks of the other
 // one; records and notices are read as they were written.
 #include "ops/bench/account.h"
 

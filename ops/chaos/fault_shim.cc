@@ -1,5 +1,5 @@
 // ops/chaos/fault_shim.cc
-// Preloaded into holdfastd by ops/lib/chaos/chaos.py: a wall clock that jumps and a disk that is slow, as
+// Preloaded into holdfastd by `ops/dev chaos`: a wall clock that jumps and a disk that is slow, as
 // a file says that the test maps and writes. Two int64, as the machine has them: what to add to the
 // wall clock in nanoseconds, and how long each sync of a file takes longer, in microseconds.
 // Two more are optional: an inode and an offset. A pread() that covers that byte fails with EIO.
