@@ -272,9 +272,14 @@ void MailChecker::CheckIntent(NodeId node, uint64_t boot_id, const std::string& 
               recipient));
 }
 
+// Through a smarthost, mail to the postmaster has a sender.
+static bool IsOwnMail(const std::string& sender) {
+  return sender.empty() || sender.ends_with("@relay.test");
+}
+
 void MailChecker::OnDot(NodeId node, uint64_t boot_id, const std::string& sender,
                         const std::vector<std::string>& recipients) {
-  if (sender.empty()) return;  // A notice: its queue id is not known here.
+  if (IsOwnMail(sender)) return;  // A notice: its queue id is not known here.
   for (const std::string& address : recipients) {
     const auto recipient = recipients_.find(RecipientKey(sender, address));
     if (recipient == recipients_.end()) return Fail("mail to a stranger: " + address);
@@ -288,7 +293,7 @@ void MailChecker::OnDot(NodeId node, uint64_t boot_id, const std::string& sender
 
 void MailChecker::OnTaken(const std::string& sender, const std::vector<std::string>& recipients,
                           const std::string& content) {
-  if (sender.empty()) return OnNotice(recipients.front(), content);
+  if (IsOwnMail(sender)) return OnNotice(recipients.front(), content);
   std::string_view sent = content;
   if (sent.starts_with("Feedback-ID: ")) sent.remove_prefix(sent.find('\n') + 1);  // Bulk mail.
   for (const std::string& address : recipients) {

@@ -157,7 +157,9 @@ bool RefusalScenario::MayBounceAtOnce() const {
 }
 
 bool RefusalScenario::MayTakeFallback() const {
-  return refused == Refused::kEverything && route == Route::kWithFallback &&
+  // A rate limit is that of the account, whichever node meets it.
+  return path_fails() && route == Route::kWithFallback &&
+         (refused == Refused::kEverything || Meaning().cause == smtp::ReplyCause::kRate) &&
          !Meaning().IsCertainly(smtp::ReplyCause::kNoSuchRecipient);
 }
 
@@ -172,7 +174,8 @@ bool RefusalScenario::NeedsRecord() const {
 bool RefusalScenario::IsNamedBy(const node::PausedMail& record) const {
   if (refused == Refused::kOneSender) return record.sender.find("@other-") != std::string::npos;
   if (!path_fails() || !record.is_everybodys() || !record.avoided_for.empty()) return false;
-  const std::string source = refused == Refused::kOneNode ? format("192.0.2.{}", node.value()) : "";
+  const std::string source =
+      refused == Refused::kOneNode && !MayTakeFallback() ? format("192.0.2.{}", node.value()) : "";
   if (record.source != source) return false;
   if (route == Route::kMx) return record.place == "*";
   return record.kind == node::PausedKind::kNextHop &&

@@ -261,12 +261,19 @@ class RefusalSim final : DefaultCluster, RemoteScript {
     MailNode& first = Inside(*nodes_.front());
     const auto pauses = first.state().policy.Current()->pauses();
     if (pauses == nullptr) return found;
+    std::vector<Finding> faults;
     for (const node::Pause& pause : pauses->records()) {
       if (!pause.Holds(first.clock().Now())) continue;
+      if (pause.mail.is_fault) {
+        faults.push_back(
+            {format("fault at {}: {}", pause.mail.place, pause.reason), scenario_.path_fails()});
+        continue;
+      }
       found.push_back({format("{}: {}", pause.mail.RecordName(), pause.reason),
                        scenario_.IsNamedBy(pause.mail)});
     }
-    return found;
+    // One reply about a setting is reported at once. As in the overview, an action replaces that.
+    return found.empty() ? faults : found;
   }
 
   void Observe() override {

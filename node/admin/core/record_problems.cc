@@ -79,7 +79,7 @@ Problem ProblemOfPause(const Pause& pause) {
       mail.Resume(), ""};
 }
 
-bool IsCoveredByFallback(const Pause& pause, const PolicySnapshot& policy) {
+static bool IsCoveredByFallback(const Pause& pause, const PolicySnapshot& policy) {
   const PausedMail& mail = pause.mail;
   if (policy.fallbacks_in_use() == 0 || pause.actor != kPausedByNode || !mail.is_everybodys() ||
       pause.diverts())
@@ -99,11 +99,21 @@ bool IsCoveredByFallback(const Pause& pause, const PolicySnapshot& policy) {
   return first.kind == NextHopKind::kMx && policy.FallbackRecord(first, destination) != nullptr;
 }
 
+bool IsCoveredByOtherAction(const Pause& pause, const PolicySnapshot& policy, absl::Time now) {
+  std::vector<const Pause*> there;
+  if (pause.mail.is_fault && pause.test)
+    policy.pauses()->At(PausedKind::kNextHop, pause.mail.place, &there);
+  return IsCoveredByFallback(pause, policy) || std::ranges::any_of(there, [&](const Pause* one) {
+           return one->is_tested() && !one->diverts() && one->Holds(now) &&
+                  one->test->cause == pause.test->cause;
+         });
+}
+
 std::vector<Problem> PauseProblems(const PolicySnapshot& policy, absl::Time now) {
   std::vector<Problem> problems;
   if (policy.pauses() == nullptr) return problems;
   for (const Pause& pause : policy.pauses()->records()) {
-    if (pause.Holds(now) && !IsCoveredByFallback(pause, policy))
+    if (pause.Holds(now) && !IsCoveredByOtherAction(pause, policy, now))
       problems.push_back(ProblemOfPause(pause));
   }
   if (PauseStore::IsFull(policy.pauses().get(), now)) {

@@ -28,9 +28,9 @@ std::vector<Problem> SecretProblems(const RecordSnapshot& records, absl::Time no
 // Users that a node has suspended automatically.
 std::vector<Problem> UserProblems(const RecordSnapshot& records);
 Problem ProblemOfPause(const Pause& pause);
-// Whether this is an automatic pause or a fault of a first hop whose mail takes a fallback. The
-// fallback's problem names the cause, so the pause is no problem of its own.
-bool IsCoveredByFallback(const Pause& pause, const PolicySnapshot& policy);
+// Whether another problem names the same cause: the fallback that the mail of this automatic pause
+// or fault takes, or the pause that this fault has led to.
+bool IsCoveredByOtherAction(const Pause& pause, const PolicySnapshot& policy, absl::Time now);
 // The other pauses that are in effect at `now`.
 std::vector<Problem> PauseProblems(const PolicySnapshot& policy, absl::Time now);
 // A lost quorum, and members that send no status heartbeat, are stalled, or have another history.

@@ -184,7 +184,7 @@ void OverviewMaker::SummarizePauses(absl::Time now, std::vector<DestinationFacts
   std::map<std::string_view, DestinationFacts*> by_name;
   for (DestinationFacts& one : *destinations) by_name.emplace(one.name, &one);
   for (const Pause& pause : policy->pauses()->all()) {
-    if (!pause.Holds(now) || IsCoveredByFallback(pause, *policy)) continue;
+    if (!pause.Holds(now) || IsCoveredByOtherAction(pause, *policy, now)) continue;
     uint64_t waiting = 0;
     const auto hold = [&](DestinationFacts* one) {
       waiting += one->waiting;

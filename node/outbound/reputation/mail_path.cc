@@ -17,7 +17,7 @@ std::string SenderDomainOf(std::string_view reverse_path) {
   return forms.empty() ? "<>" : forms.back();
 }
 
-bool IsRoleAddress(std::string_view mailbox) {
+bool IsExemptMailbox(std::string_view mailbox) {
   const std::string local = smtp::ToLowerAscii(mailbox.substr(0, mailbox.rfind('@')));
   return local == "postmaster" || local == "abuse" || local == "root" || local == "mailer-daemon";
 }
@@ -25,7 +25,7 @@ bool IsRoleAddress(std::string_view mailbox) {
 bool ShowsAcceptance(const AttemptTask& task, const AttemptReport& report) {
   for (size_t i = 0; i < report.outcomes.size(); ++i) {
     if (report.outcomes[i].outcome != smtp::OutcomeClass::kDelivered) continue;
-    if (!IsRoleAddress(task.recipients[i].recipient.mailbox)) return true;
+    if (!IsExemptMailbox(task.recipients[i].recipient.mailbox)) return true;
   }
   return false;
 }

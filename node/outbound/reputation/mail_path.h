@@ -38,7 +38,7 @@ using PathLookup = std::function<MailPath(const AttemptTask&)>;
 std::string SenderDomainOf(std::string_view reverse_path);
 
 // Servers accept postmaster and the like even from blocked clients, or without a list of users.
-bool IsRoleAddress(std::string_view mailbox);
+bool IsExemptMailbox(std::string_view mailbox);
 // Whether the attempt has delivered to any other address.
 bool ShowsAcceptance(const AttemptTask& task, const AttemptReport& report);
 

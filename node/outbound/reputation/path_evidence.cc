@@ -143,6 +143,7 @@ bool PathEvidence::Compare(const PathView& view, const AttemptTask& task,
       if (series.witness_wanted && result == &PathRefusal::accepted_elsewhere)
         hops_[view.hop].moved[source] = one.*result;
       series.witness_wanted.reset();
+      series.witness_taken = absl::InfinitePast();
       found = true;
     }
   }
@@ -159,7 +160,7 @@ void PathEvidence::OnDelivery(const AttemptTask& task, const AttemptReport& repo
 
 void PathEvidence::OnRecorded(const queue::AttemptRecorded& attempt,
                               const queue::RecipientFinal& recipient) {
-  if (attempt.delivered == 0 || IsRoleAddress(recipient.address)) return;
+  if (attempt.delivered == 0 || IsExemptMailbox(recipient.address)) return;
   const std::string& sender = recipient.message.sender;
   const PathView view = HopOf(*parts_.policy.Current(), attempt.destination, sender);
   if (view.kind == HopKind::kNone) return;
@@ -233,7 +234,10 @@ void PathEvidence::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
   const bool has_own_cause =
       (task.attempts_before > 0 && task.accepted < Delivered(view, view.source).started) ||
       (facts.wide && facts.wide->is_narrowed);
-  if (rule != OutcomeRule::kUnprovenPath &&
+  const bool is_urgent = rule == OutcomeRule::kFallback && view.kind != HopKind::kMx &&
+                         refused->about != smtp::About::kPace &&
+                         refused->phase != smtp::Phase::kAuth && !view.Others().empty();
+  if (rule != OutcomeRule::kUnprovenPath && !is_urgent &&
       (has_own_cause || IsLeftToOtherChecks(view, task, *refused)))
     return;
   const smtp::ReplyMeaning& meaning = refused->answer.meaning;
@@ -245,10 +249,11 @@ void PathEvidence::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
               .subject = SubjectOfRefusal(view, task, facts, position),
               .started = report.started,
               .ended = report.ended,
-              .is_permanent = refused->outcome == smtp::OutcomeClass::kPermanent,
+              .is_permanent = refused->answer.code >= 500,
               .is_conclusive = IsConclusive(*refused),
               .is_unknown_recipient = meaning.IsCertainly(smtp::ReplyCause::kNoSuchRecipient),
               .is_queued = rule != OutcomeRule::kPermanent && !facts.is_in_doubt_at_first_hop,
+              .is_urgent = is_urgent,
               .refused_elsewhere = was_compared ? view.now : absl::InfinitePast()});
   if (series.refusals.back().subject.empty() && !series.destination.empty()) return;
   series.destination = task.destination;
@@ -290,8 +295,15 @@ std::optional<SeriesSummary> PathEvidence::Suspicion(const PathView& view) const
   if (found == hop->second.series.end()) return std::nullopt;
   const SeriesSummary sum = Summarize(view, found->second, view.source);
   if (!sum.is_suspect) return std::nullopt;
-  const bool may_be_source = sum.refused_elsewhere <= sum.accepted_elsewhere;
-  return may_be_source && !view.Others().empty() ? sum : AgainstHop(view, found->second);
+  return sum.may_be_source() && !view.Others().empty() ? sum : AgainstHop(view, found->second);
+}
+
+bool PathEvidence::IsPremature(const AttemptTask& task, bool is_of_whole_hop) const {
+  const PathView view = ViewOf(task);
+  if (view.kind < HopKind::kMx) return false;
+  if (view.IsPaused()) return true;
+  const std::optional<SeriesSummary> sum = Suspicion(view);
+  return sum && (!is_of_whole_hop || (sum->may_be_source() && !view.Others().empty()));
 }
 
 std::string PathEvidence::TakeWitness(const AttemptTask& task) {
@@ -409,7 +421,16 @@ bool PathEvidence::Review(const std::string& hop, const PathSource& source, Seri
   });
   const SeriesSummary sum = Summarize(view, series, source);
   if (view.IsPaused() && !view.LastPause()->mail.stops_mail()) RetryAll(series);
-  if (!sum.has_failed || view.IsPaused()) {
+  const PathRefusal* const last = series.refusals.empty() ? nullptr : &series.refusals.back();
+  // The fallback is for a failure of the next hop, and not of one source.
+  if (last != nullptr && last->is_urgent && !last->was_compared() && !view.IsPaused() &&
+      !sum.has_failed && sum.may_be_source() && sum.accepted_elsewhere < last->ended &&
+      view.now < last->ended + view.settle()) {
+    // By then its outcome is recorded.
+    if (view.now < last->ended + kTickInterval || series.witness_wanted) return true;
+    series.witness_wanted = view.now;
+    parts_.retry(last->group, {last->queue_id});
+  } else if (!sum.has_failed || view.IsPaused()) {
     series.witness_wanted.reset();
     series.retries = 0;
   } else if (CompareSources(view, sum, series)) {

@@ -58,7 +58,7 @@ SeriesSummary RefusalSeries::Summarize(const LastDelivery& delivery, absl::Durat
     if (!one.is_conclusive) inconclusive.Add(one.subject, one.ended);
     if (one.is_permanent) permanent.Add(one.subject, one.ended);
     if (one.accepted_elsewhere == absl::InfinitePast()) continue;
-    moved.Add(one.subject, one.ended);
+    if (one.accepted_elsewhere < one.ended + settle) moved.Add(one.subject, one.ended);
     first_moved = std::min(first_moved, one.accepted_elsewhere);
   }
   sum.is_long = mailboxes.is_met() && subjects.is_met();

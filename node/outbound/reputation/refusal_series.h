@@ -40,6 +40,7 @@ struct PathRefusal {
   bool is_conclusive = false;  // IsConclusive()
   bool is_unknown_recipient = false;
   bool is_queued = false;
+  bool is_urgent = false;  // It alone starts the fallback, unless another source delivers soon.
   // When the same mail was accepted, or refused, from another source.
   absl::Time accepted_elsewhere = absl::InfinitePast();
   absl::Time refused_elsewhere = absl::InfinitePast();
@@ -67,6 +68,7 @@ struct SeriesSummary {
   // Another source delivers this mail, and a recovery of the receiver does not explain that.
   bool blames_source = false;
 
+  bool may_be_source() const { return accepted_elsewhere >= refused_elsewhere; }
   bool works_elsewhere() const { return accepted_elsewhere > refused_elsewhere; }
 };
 

@@ -383,10 +383,9 @@ bool WideRefusals::FollowEvidence(const Case& of, const LoggedRefusal& refusal) 
       of.report.outcomes, [&of](const auto& one) { return of.RefusesBulkMail(one); });
   if (!found || (is_bulk && found->messages < kBulkRefusalsToPause)) return is_paused;
   const PausedMail& mail = found->mail;
-  // A narrower pause would name the wrong cause.
   const bool is_whole =
       mail.stops_mail() && (mail.kind == PausedKind::kNextHop || mail.place == "*");
-  if (!is_whole && path_fails_ && path_fails_(of.task)) return is_paused;
+  if (is_premature_ && is_premature_(of.task, is_whole)) return is_paused;
   const std::string whose = mail.source + mail.sender;
   Begin(of, mail,
         format("the {} rejects all mail from {}: {} ({} messages in a row)",

@@ -28,12 +28,14 @@ class WideRefusals {
  public:
   static constexpr absl::Duration kDeferralMax = absl::Hours(1);
 
-  // `path_fails`: whether PathEvidence suspects or has paused the whole path of an attempt.
+  using PauseCheck = std::function<bool(const AttemptTask&, bool is_of_whole_hop)>;
+
+  // `is_premature`: see PathEvidence::IsPremature().
   WideRefusals(const NodeEnv& env, PathLookup path_of, RecentSuccesses& successes,
-               std::function<bool(const AttemptTask&)> path_fails = nullptr)
+               PauseCheck is_premature = nullptr)
       : env_(env),
         path_of_(std::move(path_of)),
-        path_fails_(std::move(path_fails)),
+        is_premature_(std::move(is_premature)),
         pause_store_(env),
         successes_(successes) {}
 
@@ -61,7 +63,7 @@ class WideRefusals {
 
   const NodeEnv env_;
   const PathLookup path_of_;
-  const std::function<bool(const AttemptTask&)> path_fails_;
+  const PauseCheck is_premature_;
   PauseStore pause_store_;
   RecentSuccesses& successes_;
   RefusalLog log_{successes_};

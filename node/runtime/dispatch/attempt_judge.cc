@@ -21,11 +21,7 @@ AttemptJudge::AttemptJudge(const Parts& parts)
       evidence_({parts, path_of_, parts.retry,
                  std::bind_front(&RouteFallbacks::Divert, &parts.fallbacks)}),
       refusals_(parts, path_of_, parts.successes,
-                [this](const AttemptTask& task) {
-                  const PathView view = evidence_.ViewOf(task);
-                  return view.kind >= HopKind::kMx &&
-                         (view.IsPaused() || evidence_.Suspicion(view));
-                }),
+                std::bind_front(&PathEvidence::IsPremature, &evidence_)),
       trials_(parts, parts.next_hops, path_of_),
       untested_pauses_(parts),
       users_(parts) {}

@@ -56,6 +56,7 @@
 namespace holdfast::node {
 
 class RouteFallbacks;
+class PathMonitor;
 
 class OutageStatus;
 class Pools;
