@@ -4,6 +4,13 @@ load("@bazel_tools//tools/build_defs/cc:action_names.bzl", "CPP_COMPILE_ACTION_N
 load("@bazel_tools//tools/cpp:toolchain_utils.bzl", "find_cpp_toolchain")
 load("//ops/bazel:optimization.bzl", "select_by_level")
 
+# The hardening options that depend on the processor, which .bazelrc cannot select.
+_BRANCH_PROTECTION = select({
+    "//ops/bazel/precompiled:release_aarch64": ["-mbranch-protection=standard"],
+    "//ops/bazel/precompiled:release_k8": ["-fcf-protection"],
+    "//conditions:default": [],
+})
+
 def _variant(name, level):
     return name + ("_optimized" if level else "")
 
@@ -12,7 +19,7 @@ def precompiled_copts(name, optimize):
     return select_by_level(optimize, [
         ["-O%d" % level, "-include", "$(BINDIR)/ops/bazel/precompiled/%s.h" % _variant(name, level)]
         for level in range(3)
-    ]) + select({
+    ]) + _BRANCH_PROTECTION + select({
         "//ops/bazel/precompiled:ubsan": ["-fsanitize-ignorelist=ops/bazel/precompiled/ubsan_ignorelist.txt"],
         "//conditions:default": [],
     })
@@ -94,4 +101,5 @@ _precompiled_header = rule(
 def precompiled_header(name, **kwargs):
     """Two variants, each built on demand: optimized and unoptimized code cannot share a precompiled header."""
     for level in (0, 2):
-        _precompiled_header(name = _variant(name, level), copts = ["-O%d" % level], tags = ["manual"], **kwargs)
+        copts = ["-O%d" % level] + _BRANCH_PROTECTION
+        _precompiled_header(name = _variant(name, level), copts = copts, tags = ["manual"], **kwargs)

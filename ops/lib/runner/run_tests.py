@@ -165,6 +165,7 @@ def run_checks(run: Run) -> str:
     run.command("flake8, mypy", sys.executable, "ops/lint/linters.py", "--only=python")
     run.command("Biome", "ops/dev", "console", "lint")
     run.command("documentation site", "ops/dev", "docs")
+    run.command("options of the release build", sys.executable, "ops/lint/release_options.py")
     return "all tests."
 
 
