@@ -1,10 +1,12 @@
 # The Holdfast image: docker build -t holdfast .
 # See docs/guides/containers.md. Only instructions that every builder supports are used.
-ARG BASE=docker.io/library/debian:bookworm-slim
+ARG BASE=docker.io/library/debian:trixie-slim
 
 FROM ${BASE} AS build
 WORKDIR /src
 COPY ops/dev ops/packages.txt ops/
+COPY ops/lib/setup ops/lib/setup/
+COPY ops/container/compile-jobs ops/container/
 COPY node/http/console/package.json node/http/console/package-lock.json node/http/console/
 # Java, which Bazel needs, fails to install on a slim image without this directory.
 RUN mkdir -p /usr/share/man/man1 && ops/dev setup build && ops/dev setup package

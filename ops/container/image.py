@@ -1,8 +1,9 @@
 """`ops/dev image`: builds the Dockerfile with buildah, on a base image made from this machine's apt sources. Prints the
 path of an archive that is both an OCI archive and input for `docker load`.
 
-The image is named localhost/holdfast:VERSION. Building it needs root, but no container engine and no registry. Without
---from-source, a package of this machine's programs takes the place of the Dockerfile's first stage.
+The image is named localhost/holdfast:VERSION. Building it needs root, but no container engine and no registry.
+It is based on Debian 13, and compiled there. With HOLDFAST_BIN, a package of those programs takes the place of the
+Dockerfile's first stage. On another release than 13, it includes copies of this machine's libraries.
 """
 
 import argparse
@@ -10,6 +11,8 @@ import json
 import os
 import pathlib
 import platform
+import re
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -18,10 +21,11 @@ from typing import Any
 
 import base_system
 import deb
+import install
+import relocatable
 
 ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
-# Below the home directory, as in .bazelrc and ops/dev.
-CACHES = (".cache/holdfast-bazel", ".cache/holdfast-npm")
+SUITE = "trixie"  # As in the Dockerfile.
 
 
 def buildah(work: pathlib.Path, *arguments: str) -> None:
@@ -30,25 +34,43 @@ def buildah(work: pathlib.Path, *arguments: str) -> None:
                    check=True, stdout=sys.stderr)
 
 
-def base_arguments(suite: str, file_system: pathlib.Path, work: pathlib.Path) -> list[str]:
+def base_arguments(file_system: pathlib.Path, work: pathlib.Path) -> list[str]:
     """Imports the base image. Apt's settings are only mounted, so that the image does not keep them."""
     buildah(work, "from", "--name=base", "scratch")
     buildah(work, "add", "base", str(file_system), "/")
     buildah(work, "commit", "--rm", "base", "localhost/base")
     (work / "sources").mkdir()
-    (work / "sources/debian.list").write_text("\n".join(base_system.apt_sources(suite)) + "\n")
+    (work / "sources/debian.list").write_text("\n".join(base_system.apt_sources(SUITE)) + "\n")
     (work / "apt.conf").write_text(base_system.apt_settings())
     return ["--build-arg=BASE=localhost/base", f"--volume={work}/sources:/etc/apt/sources.list.d:ro",
             f"--volume={work}/apt.conf:/etc/apt/apt.conf:ro"]
 
 
+def add_libraries(package: pathlib.Path, tree: pathlib.Path) -> None:
+    """Replaces the package's dependencies on libraries, except glibc, by copies of them."""
+    subprocess.run(["dpkg-deb", "--raw-extract", package, tree], check=True)
+    owners = relocatable.bundle_libraries(tree / "usr", list(install.PROGRAMS))
+    relocatable.add_licences(owners, tree / "usr" / relocatable.LICENCES)
+    control = tree / "DEBIAN/control"
+    control.write_text(re.sub(r", (?!libc6 )z?lib[^,\n]*", "", control.read_text()))
+    (tree / "DEBIAN/md5sums").unlink()  # dpkg computes them again.
+    subprocess.run(["dpkg-deb", "--build", tree, package], check=True, stdout=sys.stderr)
+
+
 def first_stage_arguments(options: argparse.Namespace, work: pathlib.Path) -> list[str]:
     if options.from_source:
-        for cache in CACHES:
-            (pathlib.Path.home() / cache).mkdir(parents=True, exist_ok=True)
-        return [f"--volume={pathlib.Path.home() / cache}:/root/{cache}" for cache in CACHES]
-    os.environ.update(DEB_BUILD_OPTIONS="noautodbgsym", DPKG_DEB_COMPRESSOR_TYPE="gzip")
+        cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+        # Bazel's cache keys do not cover the system's compiler and headers, so the container has its own cache.
+        compiled = cache / f"holdfast-bazel-{SUITE}"
+        compiled.mkdir(parents=True, exist_ok=True)
+        # A copy, because ops/dev links the system's Node.js into it.
+        (cache / "holdfast-npm").mkdir(exist_ok=True)
+        shutil.copytree(cache / "holdfast-npm", work / "npm", symlinks=True)
+        return [f"--volume={compiled}:/root/.cache/holdfast-bazel", f"--volume={work}/npm:/root/.cache/holdfast-npm"]
+    os.environ.update(DEB_BUILD_OPTIONS="noautodbgsym", DPKG_DEB_COMPRESSOR_TYPE="gzip", DPKG_DEB_COMPRESSOR_LEVEL="1")
     deb.build(options.programs.absolute(), work / "stage/package")
+    if platform.freedesktop_os_release().get("VERSION_CODENAME") != SUITE:
+        add_libraries(next(work.glob("stage/package/holdfast_*.deb")), work / "package")
     return [f"--build-context=build={work}/stage"]
 
 
@@ -75,12 +97,10 @@ def write_archive(layout: pathlib.Path, out: pathlib.Path) -> None:
 
 
 def build(options: argparse.Namespace, work: pathlib.Path) -> None:
-    # This machine's programs and disk cache fit only its own release.
-    suite = platform.freedesktop_os_release()["VERSION_CODENAME"]
     first_stage = first_stage_arguments(options, work)
-    file_system = options.base or base_system.cached(suite, ["apt", "passwd"], options.refresh)
+    file_system = options.base or base_system.cached(SUITE, ["apt", "passwd"], options.refresh)
     buildah(work, "build", "--isolation=chroot", "--pull-never", "--disable-compression=false", *first_stage,
-            *base_arguments(suite, file_system, work), f"--tag=oci:{work}/layout", str(ROOT))
+            *base_arguments(file_system, work), f"--tag=oci:{work}/layout", str(ROOT))
     write_archive(work / "layout", options.out)
 
 
@@ -90,15 +110,14 @@ def main() -> int:
     parser.add_argument("--out", type=pathlib.Path, default=ROOT / "build/image/holdfast.tar", metavar="FILE",
                         help="default: build/image/holdfast.tar")
     parser.add_argument("--from-source", action="store_true",
-                        help="compile in the first stage, as `docker build` does, with this machine's Bazel disk cache")
+                        help="compile in the first stage, as `docker build` does, even if HOLDFAST_BIN is set")
     parser.add_argument("--base", type=pathlib.Path, metavar="FILE",
-                        help="the base image's file system as a tar archive, of this machine's Debian release")
+                        help="the base image's file system as a tar archive, of Debian 13")
     parser.add_argument("--refresh", action="store_true", help="rebuild the base image, which is cached for a day")
     parser.add_argument("--programs", type=pathlib.Path, default=ROOT / "build/bin", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if os.geteuid() != 0:
-        parser.error("building the image needs root; run: "
-                     "ops/dev build --release && sudo HOLDFAST_BIN=build/bin ops/dev image")
+        parser.error("building the image needs root; run: sudo ops/dev image")
     try:
         with tempfile.TemporaryDirectory(prefix="holdfast-image-") as work:
             build(options, pathlib.Path(work))

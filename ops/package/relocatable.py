@@ -35,23 +35,19 @@ def add_licences(packages: set[str], place: pathlib.Path) -> None:
     install.put(place / "VERSIONS", libraries.versions(packages).encode())
 
 
-def make_relocatable(programs: pathlib.Path, place: pathlib.Path) -> None:
-    """Completes the directory that install.install() has filled."""
-    install.install_sendmail(programs, place, place / "share/doc/holdfast/examples")
-    install.install_units([*install.units(), *install.SENDMAIL_UNITS], place, PREFIX)
-    paths = [*install.PROGRAMS, *install.SENDMAIL]
+def bundle_libraries(place: pathlib.Path, paths: list[str]) -> set[str]:
+    """For the programs at `paths` below `place`. Returns the libraries' packages."""
     needed = libraries.needed_by(place / path for path in paths)
     for library, package in needed.items():
         if not package:
             raise FileNotFoundError(f"{library} is not from a Debian package, so its licence is unknown")
         install.put(place / LIBRARIES / library.name, library.read_bytes())
-    bundled_demo.add(place)
-    add_licences({*needed.values(), *COMPILED_IN, *bundled_demo.PACKAGES}, place / LICENCES)
     for path in paths:
         # The loader ignores $ORIGIN without /proc, and when a set-user-ID or set-group-ID program runs sendmail.
         search = f"$ORIGIN/{posixpath.relpath(LIBRARIES, posixpath.dirname(path))}:{PREFIX / LIBRARIES}"
         subprocess.run(["strip", place / path], check=True)
         subprocess.run(["patchelf", "--force-rpath", "--set-rpath", search, place / path], check=True)
+    return {*needed.values(), *COMPILED_IN}
 
 
 def build(programs: pathlib.Path, out: pathlib.Path) -> pathlib.Path:
@@ -60,7 +56,11 @@ def build(programs: pathlib.Path, out: pathlib.Path) -> pathlib.Path:
     with tempfile.TemporaryDirectory(prefix="holdfast-archive-") as folder:
         place = pathlib.Path(folder, name)
         install.install(programs, place)
-        make_relocatable(programs, place)
+        install.install_sendmail(programs, place, place / "share/doc/holdfast/examples")
+        install.install_units([*install.units(), *install.SENDMAIL_UNITS], place, PREFIX)
+        bundled_demo.add(place)
+        packages = bundle_libraries(place, [*install.PROGRAMS, *install.SENDMAIL])
+        add_licences({*packages, *bundled_demo.PACKAGES}, place / LICENCES)
         subprocess.run(["tar", "--create", "--gzip", "--sort=name", "--owner=root:0", "--group=root:0",
                         "--mode=go=rX", f"--mtime=@{install.source_time()}", f"--file={archive}", name],
                        cwd=folder, check=True)

@@ -63,6 +63,7 @@ def image_is_complete(project: Project) -> None:
     script = r"""printf '\244' | iconv -f ISO-8859-15 -t UTF-8; LC_ALL=C.utf8 locale charmap
         test -s /usr/share/doc/holdfast/docs/guides/containers.md -a -s /etc/ssl/certs/ca-certificates.crt"""
     expect_exit(project, runc.Spec("files", ["sh", "-ec", script]), 0, "€UTF-8")
+    expect_exit(project, runc.Spec("release", ["cat", "/etc/os-release"]), 0, 'VERSION_ID="13"')
     labels = project.testbed.runtime.image["config"]["Labels"]
     expect_equal(expect_exit(project, runc.Spec("version", ["--version"]), 0),
                  labels["org.opencontainers.image.version"], "the version")
