@@ -164,10 +164,11 @@ std::string RecordedReplyText(uint32_t code, std::string_view enhanced, std::str
 }
 
 std::string ReplyAsReceived(std::string stored) {
+  if (!stored.starts_with('4') && !stored.starts_with('5')) return stored;
   const size_t ours = stored.find(' ') + 1;
   const size_t theirs = stored.find(' ', ours) + 1;
   if (theirs > ours && BeginsWithStatus(stored.substr(ours)) &&
-      (BeginsWithStatus(stored.substr(theirs)) || stored.substr(0, theirs).ends_with(".0.0 "))) {
+      (BeginsWithStatus(stored.substr(theirs)) || stored[ours] != stored[0])) {
     stored.erase(ours, theirs - ours);
   }
   return stored;

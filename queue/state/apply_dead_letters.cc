@@ -12,9 +12,14 @@ namespace {
 
 using DeadLetter = rows::DeadLetter;
 
-std::string LetterReasonOf(const rows::RecipientRow& row) {
+// From this version on, a reply is stored without the status X.0.0 that stands for a missing one.
+constexpr uint32_t kPlainReasonStateVersion = 6;
+
+std::string LetterReasonOf(const rows::RecipientRow& row, uint32_t state_version) {
   std::string reason = row.code() == 0 ? "" : format("{} ", row.code());
-  if (!row.text().starts_with(row.enhanced())) reason += row.enhanced() + " ";
+  const bool is_placeholder = row.code() != 0 && row.enhanced().ends_with(".0.0") &&
+                              state_version >= kPlainReasonStateVersion;
+  if (!is_placeholder && !row.text().starts_with(row.enhanced())) reason += row.enhanced() + " ";
   return reason + row.text();
 }
 
@@ -35,7 +40,7 @@ DeadLetter::Dsn DsnOfFailure(const command::Envelope& envelope, uint32_t recipie
 DeadLetter ApplyStep::LetterOf(const MessageRow& message, const EndedRecipient& ended) const {
   DeadLetter letter;
   *letter.mutable_cause() = ended.cause;
-  letter.set_reason(BoundedText(LetterReasonOf(ended.row), kLetterReasonBytesMax));
+  letter.set_reason(BoundedText(LetterReasonOf(ended.row, StateVersion()), kLetterReasonBytesMax));
   letter.set_ended_by(BoundedText(ended.ended_by, kLetterReasonBytesMax));
   if (command_.remove().quarantine_expired()) {
     letter.set_end(DeadLetter::QUARANTINED);

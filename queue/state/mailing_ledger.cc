@@ -25,9 +25,15 @@ rows::ReceiverCounts& ReceiverOf(const std::string& domain, rows::MailingStatsRo
   return receiver;
 }
 
-std::string ReplyExample(const Reply& reply) {
+// From this version on, a reply is stored without the status X.0.0 that stands for a missing one.
+constexpr uint32_t kPlainExampleStateVersion = 6;
+
+std::string ReplyExample(const Reply& reply, const TablesReader& tables) {
   std::string line = reply.code == 0 ? "" : format("{} ", reply.code);
-  if (!reply.text.starts_with(reply.enhanced)) line.append(reply.enhanced).push_back(' ');
+  const bool is_placeholder = reply.code != 0 && reply.enhanced.ends_with(".0.0") &&
+                              ReadStateVersion(tables).value_or(0) >= kPlainExampleStateVersion;
+  if (!is_placeholder && !reply.text.starts_with(reply.enhanced))
+    line.append(reply.enhanced).push_back(' ');
   return BoundedText(line.append(reply.text), kExampleBytesMax);
 }
 
@@ -41,7 +47,8 @@ std::string_view FailureReasonOf(RecipientEnd end, const command::RecipientOutco
   return "other";
 }
 
-void CountReason(std::string_view reason, const Reply& reply, rows::MailingStatsRow& stats) {
+void CountReason(std::string_view reason, const Reply& reply, const TablesReader& tables,
+                 rows::MailingStatsRow& stats) {
   auto& reasons = *stats.mutable_reasons();
   const auto find = [&reasons, reason](std::string_view enhanced) {
     return std::find_if(reasons.begin(), reasons.end(), [&](const rows::ReasonCount& one) {
@@ -55,7 +62,7 @@ void CountReason(std::string_view reason, const Reply& reply, rows::MailingStats
   rows::ReasonCount& added = *reasons.Add();
   added.set_reason(std::string(reason));
   if (!is_full) added.set_enhanced(reply.enhanced);
-  added.set_example(ReplyExample(reply));
+  added.set_example(ReplyExample(reply, tables));
   added.set_recipients(1);
 }
 
@@ -281,7 +288,7 @@ void MailingLedger::CountRecipient(MailingEntry& entry, const rows::MessageRow& 
       ReceiverOf(message.envelope().recipients(static_cast<int>(recipient)).destination(), stats);
   if (event.end == RecipientEnd::kOpen) {
     receiver.set_deferrals(receiver.deferrals() + 1);
-    receiver.set_last_deferral(ReplyExample(event.reply));
+    receiver.set_last_deferral(ReplyExample(event.reply, tables_));
     receiver.set_last_deferral_us(now_us);
     return;
   }
@@ -293,7 +300,7 @@ void MailingLedger::CountRecipient(MailingEntry& entry, const rows::MessageRow& 
   const std::string_view reason = FailureReasonOf(event.end, said);
   if (reason == kUnknownUserReason) stats.set_unknown_users(stats.unknown_users() + 1);
   if (event.end != RecipientEnd::kRemoved) {
-    CountReason(reason, event.reply, stats);
+    CountReason(reason, event.reply, tables_, stats);
   } else if (ReadStateVersion(tables_).value_or(0) < kCampaignPartsStateVersion) {
     return;
   } else if (entry.state.phase() == command::MailingState::CANCELLED && !HasTemplate(message)) {

@@ -89,10 +89,10 @@ absl::Status BindToProviders(
     google::protobuf::RepeatedPtrField<std::string>* providers) {
   for (const admin::MailingHeader& header : headers) {
     const std::optional<MailProvider> provider = ProviderOfField(header.name());
-    const auto removes = [&header](const std::string& pattern) {
-      return smtp::MatchesFieldName(pattern, header.name());
-    };
-    if (!provider || std::ranges::any_of(rules.header_edits().removed, removes)) continue;
+    if (!provider) continue;
+    smtp::HeaderEdits removals;
+    removals.removed = rules.header_edits().removed;
+    if (smtp::EditHeader(format("{}: -\r\n", header.name()), removals).empty()) continue;
     const FieldEffect effect = EffectOfField(header.name(), header.value());
     HOLDFAST_RETURN_IF_ERROR(
         CheckFieldAgainstRules(format("headers/{}", header.name()), effect, rules.matching()));
