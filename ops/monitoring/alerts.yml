@@ -501,7 +501,7 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            {{ $labels.next_hop }} rejects SMTP AUTH from {{ $labels.job }}: all mail on that route is deferred.
+            {{ $labels.next_hop }} rejects SMTP AUTH from {{ $labels.job }}: its mail is deferred, or takes a fallback.
           runbook_url: file:///usr/share/doc/holdfast/docs/guides/providers.md#authentication-fails
 
       - alert: HoldfastBlocklistDisabled

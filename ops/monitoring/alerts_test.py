@@ -320,7 +320,7 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
               {"domain": "shop.example"})]),
     "a smarthost refuses the login": (World().put("holdfast_next_hop_login_refused", 1, next_hop="smtp.example:587"), [
         Alert("HoldfastLoginRefused", CRITICAL,
-              "smtp.example:587 rejects SMTP AUTH from holdfast: all mail on that route is deferred.",
+              "smtp.example:587 rejects SMTP AUTH from holdfast: its mail is deferred, or takes a fallback.",
               {"next_hop": "smtp.example:587"})]),
     "one of two blocklists is disabled": (
         World().put("holdfast_blocklist_disabled", 1, list="zen").put("holdfast_blocklist_disabled", 0, list="free"), [

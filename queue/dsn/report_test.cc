@@ -428,5 +428,13 @@ TEST(ExplainTest, ARemotesOwnCodeIsFoundInItsWords) {
   EXPECT_FALSE(BeginsWithStatus("blocked 5.7.1"));
 }
 
+TEST(RecordedReplyTest, HasNoStatusThatTheReceiverDidNotSend) {
+  EXPECT_EQ(RecordedReplyText(554, "4.0.0", "Transaction failed"), "554 Transaction failed");
+  EXPECT_EQ(RecordedReplyText(554, "4.0.0", "5.0.0 No"), "554 5.0.0 No");
+  EXPECT_EQ(RecordedReplyText(0, "4.4.1", "No answer"), "4.4.1 No answer");
+  EXPECT_EQ(ReplyAsReceived("554 4.0.0 Transaction failed"), "554 Transaction failed");
+  EXPECT_EQ(ReplyAsReceived("554 5.0.0 No"), "554 5.0.0 No");
+}
+
 }  // namespace
 }  // namespace holdfast::queue

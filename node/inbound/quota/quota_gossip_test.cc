@@ -145,6 +145,10 @@ TEST_F(QuotaGossipTest, ThreeNodesAtOnceGiveTheLimitAndNoMore) {
   EXPECT_EQ(
       Message(full),
       "rate limit exceeded: billing may send to 2000 recipients in 1h; try again in 62 minutes");
+  const smtp::Reply reply = smtp::ReplyForSubmission(full, "");
+  EXPECT_EQ(reply.reason(), smtp::RefusalReason::kLimits);
+  EXPECT_GT(reply.retry_after(), absl::Minutes(61));
+  EXPECT_LT(reply.retry_after(), absl::Minutes(62));
   Pass(absl::Milliseconds(100));
   for (const auto& member : members_) {
     EXPECT_FALSE(member->rates.Look(sender_, 1).ok()) << "known before anybody is asked";

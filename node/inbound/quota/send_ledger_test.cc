@@ -103,5 +103,26 @@ TEST(SendLedgerTest, TheLeastRecentlyActiveSenderIsEvicted) {
   EXPECT_EQ(ledger.Used("user/" + std::to_string(kSendersKept), kLimit, kBegin), 1U);
 }
 
+TEST(SendLedgerTest, RefusalsAtSeveralNodesAreOneEpisodeThatEnds) {
+  SendLedger one(1);
+  SendLedger other(2);
+  const auto gossip = [](const SendLedger& from, SendLedger& to) {
+    uint64_t seen = 0;
+    for (const peer_call::SentMail& update : from.Updates(&seen, 10)) to.Learn(update);
+  };
+  Send(&one, 2000, kBegin);
+  gossip(one, other);
+  EXPECT_TRUE(other.Episodes(kBegin).empty()) << "nothing was refused yet";
+  one.NoteRefusal("user/a", kLimit, kBegin + absl::Hours(1), kBegin);
+  other.NoteRefusal("user/a", kLimit, kBegin + absl::Hours(1), kBegin + absl::Minutes(59));
+  gossip(one, other);
+  gossip(other, one);
+  for (SendLedger* ledger : {&one, &other}) {
+    EXPECT_EQ(ledger->Episodes(kBegin + absl::Minutes(63))["user/a"].since_us(),
+              absl::ToUnixMicros(kBegin));
+    EXPECT_TRUE(ledger->Episodes(kBegin + absl::Minutes(65)).empty());
+  }
+}
+
 }  // namespace
 }  // namespace holdfast::node

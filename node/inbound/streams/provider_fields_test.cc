@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "node/config/config_reader.h"
+#include "node/replication/control/pauses.h"
 
 namespace holdfast::node {
 namespace {
@@ -107,6 +108,65 @@ TEST(ProviderFieldsTest, SchedulingReplacesAnUnsignedDate) {
   }
   envelope.received = absl::FromUnixSeconds(61);
   EXPECT_EQ(scheduled(plain), plain);
+}
+
+TEST(ProviderFieldsTest, OnlyLabelsMayGoElsewhere) {
+  using enum FieldEffect;
+  const std::tuple<std::string_view, std::string_view, FieldEffect> cases[] = {
+      {"X-SMTPAPI", R"({"category": "a", "to": [], "ip_pool": "b"})", kLabel},
+      {"X-Mailgun-Drop-Message", "no", kLabel},
+      {"X-Mailgun-Variables", "{", kLabel},
+      {"X-SES-CONFIGURATION-SET", "a", kLabel},
+      {"X-Mailgun-Drop-Message", "yes", kDelivery},
+      {"X-Mailgun-Future-Option", "1", kDelivery},
+      {"X-SMTPAPI", R"({"send_at": 60})", kDelivery},
+      {"X-MSYS-API", R"({"options": {"sandbox": true}})", kDelivery},
+      {"X-MC-Template", "a", kDelivery},
+      {"X-SMTPAPI", R"({"sub": {"a": ["b"]}, "to": ["a@p.example"]})", kRecipients},
+      {"X-SMTPAPI", R"({"filters": {"bcc": {"settings": {"enable": 1}}}})", kRecipients},
+      {"X-SMTPAPI", "{to: []", kRecipients},
+      {"x-mc-bccaddress", "a@p.example", kRecipients},
+  };
+  for (const auto& [name, text, effect] : cases)
+    EXPECT_EQ(EffectOfField(name, text), effect) << name << text;
+}
+
+// The error, or the providers. The fallback is in use.
+std::string BindingOf(std::string_view header, const std::string& user, bool may_bind = true,
+                      const std::string& mailbox = "noreply") {
+  const PolicySettings settings = ReadPolicy(R"(
+      routes { destination: "*" next_hop: "[smtp.sendgrid.net]" fallback { next_hop: "[b.test]" } }
+      routes { destination: "desk@corp.example" next_hop: "[desk.test]" }
+      rules { name: "staging" users: "test" recipients: "!corp.example" reject: true })")
+                                      .settings;
+  Pause record{};
+  record.mail = FallbackScope(settings.routes.at("*"), "");
+  record.until = record.from + kFallbackDuration;
+  record.test.emplace();
+  const PolicySnapshot policy(1, settings, std::make_shared<Pauses>(std::vector{record}));
+  smtp::Envelope envelope;
+  envelope.client.auth_user = user;
+  smtp::EnvelopeRecipient& to = envelope.recipients.emplace_back();
+  to.local_part = mailbox;
+  to.domain = to.destination = "corp.example";
+  const auto fields = TakeProviderFields(format("{}\r\n\r\n", header), envelope, policy, may_bind);
+  if (!fields.ok()) return absl::StatusCodeToString(fields.status().code());
+  return format("{}", fmt::join(fields->providers, " "));
+}
+
+constexpr std::string_view kListField = R"(X-SMTPAPI: {"to": ["a@p.example"]})";
+
+TEST(ProviderFieldsTest, TheFirstNextHopDecides) {
+  EXPECT_EQ(BindingOf(kListField, "shop"), "SendGrid");
+  EXPECT_EQ(BindingOf(kListField, "shop", /*may_bind=*/false), "UNAVAILABLE");
+  EXPECT_EQ(BindingOf(R"(X-SMTPAPI: {"category": "a"})", "shop", /*may_bind=*/false), "");
+  EXPECT_EQ(BindingOf(kListField, "shop", /*may_bind=*/true, "desk"), "INVALID_ARGUMENT");
+}
+
+TEST(ProviderFieldsTest, NoFieldEvadesARuleOnRecipients) {
+  EXPECT_EQ(BindingOf(kListField, "test"), "INVALID_ARGUMENT");
+  EXPECT_EQ(BindingOf(format("X-SG-EID: 1\r\n{}", kListField), "test"), "INVALID_ARGUMENT");
+  EXPECT_EQ(BindingOf(R"(X-SMTPAPI: {"asm_group_id": 1})", "test"), "SendGrid");
 }
 
 }  // namespace

@@ -52,6 +52,16 @@ routes {
     watch_.Leave(route_, *attempt.pass, end, answer);
   }
 
+  // Whether that address of a pool of six could try.
+  bool TryFrom(const std::string& address, LoginEnd end) {
+    LoginPass pass;
+    watch_.Enter(
+        route_, [&pass](LoginPass given) { pass = std::move(given); }, address);
+    if (pass.status.ok())
+      watch_.Leave(route_, pass, end, "535 no", {address, {"a", "b", "c", "d", "e", "f"}});
+    return pass.status.ok();
+  }
+
   ManualClock clock_{absl::FromUnixSeconds(1'800'000'000)};
   size_t nodes_ = 1;
   std::map<std::string, LoginSecret> secrets_{{"p", {"wrong", 1}}};
@@ -83,6 +93,30 @@ TEST_F(ProviderAuthGateTest, OneFindsOutAndTheOthersGoOnWithWhatItHeard) {
 TEST_F(ProviderAuthGateTest, ARefusedAddressIsNotBlamedOnThePassword) {
   Leave(Enter(), LoginEnd::kRefused, "525 5.7.1 Unauthorized IP address");
   EXPECT_TRUE(Enter().Text().ends_with("allow this node's IP address there"));
+}
+
+TEST_F(ProviderAuthGateTest, ARefusedPoolAddressPausesOnlyItself) {
+  EXPECT_TRUE(TryFrom("a", LoginEnd::kRefused));
+  EXPECT_TRUE(TryFrom("b", LoginEnd::kAccepted));
+  for (const char* address : {"c", "d", "e", "f"})
+    EXPECT_TRUE(TryFrom(address, LoginEnd::kRefused));
+  EXPECT_FALSE(TryFrom("a", LoginEnd::kAccepted));
+  EXPECT_TRUE(watch_.TakeUpdates().empty());
+  EXPECT_EQ(watch_.PausedAddresses(route_).size(), 5u);
+  clock_.Advance(absl::Seconds(65));
+  EXPECT_TRUE(TryFrom("a", LoginEnd::kAccepted));
+}
+
+TEST_F(ProviderAuthGateTest, AWrongPasswordIsNotTriedFromAWholePool) {
+  for (const char* address : {"a", "b", "c", "d"})
+    EXPECT_TRUE(TryFrom(address, LoginEnd::kRefused));
+  EXPECT_FALSE(TryFrom("e", LoginEnd::kRefused));
+  clock_.Advance(absl::Minutes(1));
+  EXPECT_TRUE(TryFrom("e", LoginEnd::kRefused));
+  EXPECT_FALSE(TryFrom("f", LoginEnd::kRefused));
+  secrets_["p"] = {"right", 2};
+  watch_.Tick();
+  EXPECT_TRUE(watch_.PausedAddresses(route_).empty());
 }
 
 TEST_F(ProviderAuthGateTest, ARefusalHoldsForAMinuteOfTheWholeCluster) {

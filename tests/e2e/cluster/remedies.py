@@ -31,9 +31,10 @@ OTHER_KINDS = {
         "no_secrets_key sessions_full store_damage node_silent node_unavailable node_overloaded clock_off no_leader "
         "disk_nearly_full replication_stalled link_broken histories_differ destination_delays destination_refuses "
         "more_destinations deliveries_stall route_fault address_paused host_avoided pauses_full dkim_record "
-        "domain_check acme_fails fallback_in_use no_quorum",
+        "domain_check acme_fails fallback_in_use no_quorum address_login_refused",
     "the command lists mail about which a person must decide":
-        "held_mail mail_in_doubt dead_letters copies_evicted quarantine mail_expires",
+        "held_mail mail_in_doubt dead_letters copies_evicted quarantine mail_expires provider_mail_held",
+    "a person must decide whether the mail is expected": "user_at_limit client_at_limit",
     "the command needs a new certificate": "node_certificate certificate_expires",
     "rebuild.py runs `node rebuild`, and tests/e2e/remote `cluster replace`": "store_unusable",
     "only_copy.py runs them": "old_store",

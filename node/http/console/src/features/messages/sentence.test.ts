@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { Delay_Kind, DelaySchema, RecipientStatusSchema } from "@proto/admin_pb";
-import { TracedMessageSchema } from "@proto/history_pb";
-import { eventsOf, foldDeferrals, narrowedTo } from "./outcomes";
+import { MailEventSchema, TracedMessageSchema } from "@proto/history_pb";
+import { eventsOf, foldDeferrals, narrowedTo, replyOf } from "./outcomes";
 import { sentence } from "./sentence";
 
 const attempt = (type: string, to: string, attempts: number, code: number) => ({
@@ -107,4 +107,9 @@ test("a recipient's repeated deferrals are folded", () => {
     ),
     ["accepted 0", "deferred 1", "delivered 0"],
   );
+});
+
+test("a reply has no status that the receiver did not send", () => {
+  const event = create(MailEventSchema, { code: 554, enhanced: "4.0.0", text: "Failed" });
+  assert.equal(replyOf(event), "554 Failed");
 });
