@@ -156,16 +156,22 @@ bool RefusalScenario::MayBounceAtOnce() const {
           Meaning().IsCertainly(smtp::ReplyCause::kSize));
 }
 
+bool RefusalScenario::IsRateLimit() const {
+  using enum smtp::ReplyCause;
+  const smtp::ReplyCause cause = Meaning().cause;
+  return cause == kRate || (reply.starts_with("421") && (cause == kSpf || cause == kSenderDomain));
+}
+
 bool RefusalScenario::MayTakeFallback() const {
   // A rate limit is that of the account, whichever node meets it.
   return path_fails() && route == Route::kWithFallback &&
-         (refused == Refused::kEverything || Meaning().cause == smtp::ReplyCause::kRate) &&
+         (refused == Refused::kEverything || IsRateLimit()) &&
          !Meaning().IsCertainly(smtp::ReplyCause::kNoSuchRecipient);
 }
 
 bool RefusalScenario::NeedsRecord() const {
   // A smarthost's rate limit only causes a backoff.
-  if (route != Route::kMx && Meaning().cause == smtp::ReplyCause::kRate) return false;
+  if (route != Route::kMx && IsRateLimit()) return false;
   // So does a smarthost that is down for all nodes. Before MAIL, only 521 is permanent.
   const bool is_down = stage < RemoteStep::Stage::kMail && !reply.starts_with("521");
   return !(is_down && refused == Refused::kEverything && route == Route::kSmarthost);

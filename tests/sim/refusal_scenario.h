@@ -41,6 +41,7 @@ struct RefusalScenario {
     return refused == Refused::kEverything || refused == Refused::kOneNode;
   }
   smtp::ReplyMeaning Meaning() const;
+  bool IsRateLimit() const;
   // Whether the reply may bounce mail before there is evidence about the path.
   bool MayBounceAtOnce() const;
   bool MayTakeFallback() const;

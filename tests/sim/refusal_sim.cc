@@ -264,6 +264,12 @@ class RefusalSim final : DefaultCluster, RemoteScript {
     std::vector<Finding> faults;
     for (const node::Pause& pause : pauses->records()) {
       if (!pause.Holds(first.clock().Now())) continue;
+      // The overview has one problem for all broken connections of a node.
+      if (pause.is_path_fault() && scenario_.refused == Refused::kOneNode &&
+          pause.test->failing_node == scenario_.node.value()) {
+        faults = {{pause.reason, true}};
+        continue;
+      }
       if (pause.mail.is_fault) {
         faults.push_back(
             {format("fault at {}: {}", pause.mail.place, pause.reason), scenario_.path_fails()});

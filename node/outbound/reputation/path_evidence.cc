@@ -29,7 +29,6 @@ bool IsOfTask(const PathRefusal& refusal, const AttemptTask& task) {
 bool IsLeftToOtherChecks(const PathView& view, const AttemptTask& task,
                          const smtp::RecipientOutcome& one) {
   if (one.phase == smtp::Phase::kAuth || PathFailureOf(one, task)) return true;
-  if (one.answer.meaning.cause == smtp::ReplyCause::kGreylisting) return task.attempts_before == 0;
   // Another address of the same account would only evade its rate limit.
   return view.kind != HopKind::kMx && one.about == smtp::About::kPace;
 }
@@ -39,6 +38,8 @@ std::string SubjectOfRefusal(const PathView& view, const AttemptTask& task,
                              const AttemptFacts& facts, size_t position) {
   const smtp::RecipientOutcome& one = facts.report.outcomes[position];
   const std::string& mailbox = task.recipients[position].recipient.mailbox;
+  if (one.answer.meaning.cause == smtp::ReplyCause::kGreylisting && task.attempts_before == 0)
+    return "";
   if (view.kind == HopKind::kMx) return view.path.hop;
   const RouteSettings& route = task.policy->RouteFor(task.destination, task.mailer.sender);
   // A working provider may refuse the null sender.
@@ -234,8 +235,8 @@ void PathEvidence::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
   const bool has_own_cause =
       (task.attempts_before > 0 && task.accepted < Delivered(view, view.source).started) ||
       (facts.wide && facts.wide->is_narrowed);
-  const bool is_urgent = rule == OutcomeRule::kFallback && view.kind != HopKind::kMx &&
-                         refused->about != smtp::About::kPace &&
+  const bool is_urgent = facts.recipients[position].calls_for_fallback &&
+                         view.kind != HopKind::kMx && refused->about != smtp::About::kPace &&
                          refused->phase != smtp::Phase::kAuth && !view.Others().empty();
   if (rule != OutcomeRule::kUnprovenPath && !is_urgent &&
       (has_own_cause || IsLeftToOtherChecks(view, task, *refused)))

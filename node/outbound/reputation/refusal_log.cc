@@ -69,6 +69,10 @@ std::vector<LoggedRefusal> RefusalLog::OnDelivery(const LoggedAttempt& delivery)
   if (found == hops_.end()) return confirmed;
   for (const Coordinates& scope : ScopesOfAttempt(delivery))
     successes_.Add(scope, delivery.started);
+  // If this address was refused too, the receiver has recovered, and no other address is at fault.
+  const bool was_refused = std::ranges::any_of(found->second, [&](const LoggedRefusal& one) {
+    return one.queue_id == delivery.queue_id && one.source == delivery.source;
+  });
   for (LoggedRefusal& one : found->second) {
     if (one.started > delivery.started) continue;
     if (!one.account.empty() && one.account != delivery.account) continue;
@@ -77,7 +81,7 @@ std::vector<LoggedRefusal> RefusalLog::OnDelivery(const LoggedAttempt& delivery)
       one.hop_works = true;
       one.destination_works |= is_there;
       one.sender_works |= is_there && one.sender == delivery.sender;
-    } else if (is_there && one.queue_id == delivery.queue_id &&
+    } else if (is_there && !was_refused && one.queue_id == delivery.queue_id &&
                one.cause != smtp::ReplyCause::kSpf) {  // Other senders may authorize the address.
       one.blames = Blames::kAddress;
       one.is_weak = false;

@@ -52,14 +52,14 @@ SeriesSummary RefusalSeries::Summarize(const LastDelivery& delivery, absl::Durat
     sum.refused_elsewhere = std::max(sum.refused_elsewhere, one.refused_elsewhere);
     unknown += one.is_unknown_recipient;
     conclusive += one.is_conclusive;
+    const bool has_moved = one.accepted_elsewhere != absl::InfinitePast();
+    if (has_moved) first_moved = std::min(first_moved, one.accepted_elsewhere);
     if (one.subject.empty()) continue;
     subjects.Add(one.subject, one.ended);
     mailboxes.Add(one.mail.mailbox, one.ended);
     if (!one.is_conclusive) inconclusive.Add(one.subject, one.ended);
     if (one.is_permanent) permanent.Add(one.subject, one.ended);
-    if (one.accepted_elsewhere == absl::InfinitePast()) continue;
-    if (one.accepted_elsewhere < one.ended + settle) moved.Add(one.subject, one.ended);
-    first_moved = std::min(first_moved, one.accepted_elsewhere);
+    if (has_moved && one.accepted_elsewhere < one.ended + settle) moved.Add(one.subject, one.ended);
   }
   sum.is_long = mailboxes.is_met() && subjects.is_met();
   sum.is_suspect = sum.is_long || inconclusive.is_met();
