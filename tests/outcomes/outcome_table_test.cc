@@ -184,7 +184,7 @@ std::string RowsWithGivenFacts() {
   add("a lagging node", kPermanent, [](auto&, auto& facts) {
     facts.recipients[0].doubt.kind = PrimaryDoubt::Kind::kStateUnknown;
   });
-  const smtp::ReplyExplanation name{.setting = smtp::RefusedSetting::kEhloName};
+  const smtp::ReplyExplanation name{"", "", "", smtp::RefusedSetting::kEhloName};
   add("a refused EHLO name", kPermanent,
       [&name](auto& report, auto&) { report.outcomes[0].answer.meaning.explanation = &name; });
   return table;

@@ -65,6 +65,15 @@ bool IsBelow(std::string_view name, std::string_view pattern) {
   return pattern == "*" || (pattern.starts_with('.') && name.ends_with(pattern));
 }
 
+// The concern about a next hop's deferred mail has the same reply as its fault, and says more.
+bool IsReportedWithItsMail(const Problem& problem, const admin::OverviewResponse& response) {
+  return problem.kind == Problem::kRouteFault &&
+         std::ranges::any_of(response.concerns(), [&problem](const admin::Concern& one) {
+           return one.kind() == TraitsOf(Problem::kNextHopFails).name &&
+                  one.subject() == problem.target;
+         });
+}
+
 }  // namespace
 
 absl::StatusOr<QueueByDestination> OverviewMaker::SummarizeQueue() const {
@@ -203,6 +212,10 @@ void OverviewMaker::SummarizePauses(absl::Time now, std::vector<DestinationFacts
     } else if (is_destination) {
       const auto found = by_name.find(place);
       if (found != by_name.end()) hold(found->second);
+    } else if (pause.mail.kind == PausedKind::kNextHop && pause.is_tested()) {
+      for (DestinationFacts& one : *destinations) {
+        if (one.next_hop == place) hold(&one);
+      }
     }
     AddPauseConcern(pause, waiting, now, response);
   }
@@ -330,6 +343,7 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestina
   SummarizeHeldMail(status.queue(), &response);
   std::map<Problem::Kind, size_t> shown;
   for (const Problem& one : parts_.status.SharedProblems()) {
+    if (IsReportedWithItsMail(one, response)) continue;
     if (TraitsOf(one.kind).origin == ProblemTraits::kRecords &&
         ++shown[one.kind] <= kConcernsPerKindMax)
       AddConcern(one, &response);

@@ -29,6 +29,8 @@ bool IsOfTask(const PathRefusal& refusal, const AttemptTask& task) {
 bool IsLeftToOtherChecks(const PathView& view, const AttemptTask& task,
                          const smtp::RecipientOutcome& one) {
   if (one.phase == smtp::Phase::kAuth || PathFailureOf(one, task)) return true;
+  // WideRefusals pauses the addresses of a pool one by one.
+  if (view.path.pooled && IsAboutAddress(one)) return true;
   // Another address of the same account would only evade its rate limit.
   return view.kind != HopKind::kMx && one.about == smtp::About::kPace;
 }

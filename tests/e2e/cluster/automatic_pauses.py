@@ -147,7 +147,9 @@ def unrecognized_words_are_compared_between_two_nodes(world):
                    for to in refused)
     wait_until(have_bounced, SECONDS, "DSNs", 1)
     harness.wait_empty(world.cluster.nodes)
-    expect_equal([[one[1] for one in world.host.asked].count(to) for to in refused], [2, 2, 2], "attempts")
+    for to in refused:
+        first, second, *_ = [source for source, asked, _ in world.host.asked if asked == to]
+        expect(first != second, f"{to} was not tried from a second node at once")
 
 
 def a_refusal_in_the_greeting_moves_mail_too(world):

@@ -192,6 +192,8 @@ def reports_pass_a_provider_that_refuses_the_null_sender(world):
     with scripted_smtp.Host(answers=answers) as provider:
         world.node.apply_policy(routes={"*": provider.hop})
         send(world, TRUSTED, SENDER, ["gone@far.example"])
+        wait_until(lambda: len(provider.said("MAIL FROM:<>")) > 1, SECONDS, "the DSN is refused and retried")
+        send(world, TRUSTED, SENDER, ["here@far.example"])  # It shows that the provider works.
         report = wait_until(lambda: [one for one in provider.taken if b"gone@far.example" in one.content], SECONDS,
                             lambda: f"a digest:\n{world.node.log_tail()}")[0]
         expect(POSTMASTER in report.mail and POSTMASTER in email.message_from_bytes(report.content)["From"], report)
