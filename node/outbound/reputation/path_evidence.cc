@@ -26,6 +26,12 @@ bool IsOfTask(const PathRefusal& refusal, const AttemptTask& task) {
   return refusal.queue_id == task.queue_id && refusal.mail.destination == task.destination;
 }
 
+// One recipient stands for its attempt. 0: not this one.
+int WeightAsEvidence(const smtp::RecipientOutcome& one) {
+  if (!one.answer.from_remote || one.answer.code < 400 || one.answer.meaning.rule) return 0;
+  return IsConclusive(one) ? 1 : one.answer.code / 100;
+}
+
 bool IsLeftToOtherChecks(const PathView& view, const AttemptTask& task,
                          const smtp::RecipientOutcome& one) {
   if (one.phase == smtp::Phase::kAuth || PathFailureOf(one, task)) return true;
@@ -221,12 +227,16 @@ std::string PathEvidence::BestOther(const PathView& view) const {
 void PathEvidence::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
                              const AttemptVerdict& verdict) {
   const AttemptReport& report = facts.report;
-  const auto refused = std::ranges::find_if(report.outcomes, [](const auto& one) {
-    return one.answer.from_remote && one.answer.code >= 400 && !one.answer.meaning.rule;
-  });
-  if (refused == report.outcomes.end() || facts.has_switched_route ||
-      report.HasOutcome(smtp::OutcomeClass::kDelivered) ||
-      report.HasOutcome(smtp::OutcomeClass::kInDoubt))
+  if (report.HasOutcome(smtp::OutcomeClass::kInDoubt)) {
+    // It may have arrived, so it is neither retried early nor moved.
+    for (auto& [source, series] : hops_[ViewOf(task).hop].series) {
+      for (PathRefusal& one : series.refusals) one.is_queued &= !IsOfTask(one, task);
+    }
+    return;
+  }
+  const auto refused = std::ranges::max_element(report.outcomes, {}, WeightAsEvidence);
+  if (refused == report.outcomes.end() || WeightAsEvidence(*refused) == 0 ||
+      facts.has_switched_route || ShowsAcceptance(task, report))
     return;
   const PathView view = ViewOf(task);
   if (view.kind == HopKind::kNone) return;

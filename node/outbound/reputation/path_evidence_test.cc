@@ -128,6 +128,52 @@ TEST_F(PathEvidenceTest, AQuotaThatLetsOneMessageThroughBouncesNoOther) {
   EXPECT_EQ(Attempt(second, kSpamReply), "final");
 }
 
+TEST_F(PathEvidenceTest, AQuotaWithRoomForSomeNewMailBouncesNoOther) {
+  for (const int room : {1, 2, 5}) {
+    const Task waiting = Mail();
+    for (const Task& task : {waiting, Mail(), Mail()}) Attempt(task, kSpamReply);
+    Pass(absl::Seconds(10));
+    for (int i = 0; i < room; ++i) Attempt(Mail(), "");
+    if (room > 1) Refuse(3, "a.test", kSpamReply);
+    EXPECT_EQ(Due(waiting), "waits") << room;
+    EXPECT_EQ(Attempt(waiting, kSpamReply), "deferred") << room;
+    Pass(absl::Hours(5));
+  }
+}
+
+TEST_F(PathEvidenceTest, OneMessageForSeveralDomainsPausesNothing) {
+  for (uint32_t unit = 0; unit < 5; ++unit) {
+    const Task task = Mail(format("d{}.test", unit));
+    task->queue_id = "same";
+    task->unit = unit;
+    Attempt(task, kSpamReply);
+  }
+  Pass(absl::Minutes(1));
+  EXPECT_EQ(InForce(), "");
+}
+
+TEST_F(PathEvidenceTest, NeitherThePostmasterNorAnUnknownRecipientHidesARefusal) {
+  phase_ = smtp::Phase::kRcpt;
+  for (int i = 0; i < 3; ++i) {
+    const Task task = Mail("a.test", "postmaster");
+    task->recipients.push_back(Mail("a.test", "gone")->recipients[0]);
+    task->recipients.push_back(Mail()->recipients[0]);
+    EXPECT_EQ(AttemptEach(task, {"", "User unknown", kForeignReply}), "deferred");
+  }
+  Pass(absl::Seconds(10));
+  EXPECT_EQ(InForce(), "[next hop mx.test]");
+}
+
+TEST_F(PathEvidenceTest, MailInDoubtIsNotTriedFromASecondNode) {
+  const std::vector<Task> tasks = RefuseAtMxHosts();
+  AttemptReport report;
+  report.outcomes.emplace_back().outcome = smtp::OutcomeClass::kInDoubt;
+  const AttemptFacts facts(report);
+  evidence_.OnVerdict(*tasks[0], facts, Decide(facts));
+  EXPECT_EQ(evidence_.TakeWitness(*tasks[0]), "");
+  EXPECT_EQ(evidence_.TakeWitness(*tasks[1]), "192.0.2.2");
+}
+
 TEST_F(PathEvidenceTest, ARouteForOneSenderIsPausedAlone) {
   SetPolicy(R"(routes { destination: "*" next_hop: "[mx.test]" }
       routes { destination: "*" sender: "@shop.test" next_hop: "[mx.test]" })");

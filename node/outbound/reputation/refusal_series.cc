@@ -34,7 +34,7 @@ SeriesSummary RefusalSeries::Summarize(const LastDelivery& delivery, absl::Durat
   // A delivery that was under way when a quota ran out refutes nothing, once no other follows it.
   const absl::Time refuted = now < delivery.ended + settle ? delivery.ended : delivery.started;
   SeriesSummary sum;
-  DistinctCount subjects, inconclusive, permanent, moved;
+  DistinctCount subjects, inconclusive, messages, permanent, moved;
   DistinctCount mailboxes{kLongMailboxes};
   size_t unknown = 0, conclusive = 0;
   absl::Time first_moved = absl::InfiniteFuture();
@@ -58,13 +58,14 @@ SeriesSummary RefusalSeries::Summarize(const LastDelivery& delivery, absl::Durat
     subjects.Add(one.subject, one.ended);
     mailboxes.Add(one.mail.mailbox, one.ended);
     if (!one.is_conclusive) inconclusive.Add(one.subject, one.ended);
+    if (!one.is_conclusive) messages.Add(one.queue_id, one.ended);
     if (one.is_permanent) permanent.Add(one.subject, one.ended);
     if (has_moved && one.accepted_elsewhere < one.ended + settle) moved.Add(one.subject, one.ended);
   }
   sum.is_long = mailboxes.is_met() && subjects.is_met();
-  sum.is_suspect = sum.is_long || inconclusive.is_met();
-  const absl::Time met_at =
-      std::min(inconclusive.met_at, std::max(mailboxes.met_at, subjects.met_at));
+  sum.is_suspect = sum.is_long || (inconclusive.is_met() && messages.is_met());
+  const absl::Time met_at = std::min(std::max(inconclusive.met_at, messages.met_at),
+                                     std::max(mailboxes.met_at, subjects.met_at));
   sum.has_failed = now >= met_at + settle || (sum.is_long && conclusive == 0);
   sum.is_permanent = permanent.is_met();
   sum.is_of_unknown_recipients = 2 * unknown > sum.refusals;

@@ -62,13 +62,18 @@ class WideRefusalsTest : public ::testing::Test {
   }
   // `text` is that of a reply with `code_` in `phase_`; empty for a delivery.
   std::string Attempt(const Task& task, const std::string& text) {
+    return AttemptEach(task, {text});
+  }
+  // With one for each recipient.
+  std::string AttemptEach(const Task& task, const std::vector<std::string>& texts) {
     clock_.Advance(absl::Milliseconds(1));
     AttemptReport report;
     report.host.remote = remote_;
     report.started = report.ended = clock_.Now();
-    smtp::RecipientOutcome& one = report.outcomes.emplace_back();
-    one.outcome = smtp::OutcomeClass::kDelivered;
-    if (!text.empty()) {
+    for (const std::string& text : texts) {
+      smtp::RecipientOutcome& one = report.outcomes.emplace_back();
+      one.outcome = smtp::OutcomeClass::kDelivered;
+      if (text.empty()) continue;
       smtp::ReceivedReply reply;
       reply.code = code_;
       reply.lines = {text};
@@ -79,7 +84,7 @@ class WideRefusalsTest : public ::testing::Test {
     trials_.OnDone(*task, report);
     AttemptFacts facts(report);
     facts.wide = refusals_.Observe(*task, report);
-    if (text.empty()) Record(*task, report);
+    if (texts.front().empty()) Record(*task, report);
     unproven_.AddFacts(*task, {}, &facts);
     const AttemptVerdict verdict = Decide(facts);
     unproven_.OnVerdict(*task, facts, verdict);
@@ -87,7 +92,7 @@ class WideRefusalsTest : public ::testing::Test {
     Commit();
     ++task->attempts_before;
     if (!verdict.report.HasOutcome(smtp::OutcomeClass::kTemporary)) return "final";
-    task->last_rule = RuleName(*verdict.recipients[0].rule);
+    task->last_rule = RuleName(*verdict.recipients.back().rule);
     if (verdict.history) task->source->history = *verdict.history;
     return verdict.moves ? "moves" : "deferred";
   }

@@ -12,6 +12,7 @@ namespace {
 // Each look at waiting mail costs a write.
 constexpr absl::Duration kLookIntervalMin = absl::Seconds(1);
 constexpr absl::Duration kLookIntervalMax = absl::Seconds(20);
+constexpr int kLooksPerSecond = 50;  // In the long run.
 
 void SendFrom(const std::string& address, const PathView& view, AttemptTask& task) {
   if (std::ranges::count(view.open, address) == 0) return;
@@ -27,7 +28,9 @@ AttemptReport OpenPartOf(const AttemptReport& heard, const AttemptVerdict& verdi
   open.host = heard.host;
   open.dkim = heard.dkim;
   for (size_t i = 0; i < heard.outcomes.size(); ++i) {
-    if (verdict.recipients[i].rule == OutcomeRule::kPermanent) continue;
+    if (verdict.recipients[i].rule == OutcomeRule::kPermanent ||
+        heard.outcomes[i].outcome == smtp::OutcomeClass::kDelivered)
+      continue;
     open.hosts.push_back(i < heard.hosts.size() ? heard.hosts[i] : heard.host);
     // Other rules' deferrals stay deferrals.
     const bool is_unproven = verdict.recipients[i].rule == OutcomeRule::kUnprovenPath;
@@ -88,9 +91,11 @@ std::optional<absl::Time> UnprovenMail::RefusedSince(const AttemptTask& task,
 
 bool UnprovenMail::IsProven(const PathView& view, const PathSource& source,
                             absl::Time since) const {
+  const absl::Time delivered = evidence_.Delivered(view, source).started;
   const Pause* const pause = view.LastPause();
-  return evidence_.Delivered(view, source).started >
-         (pause != nullptr ? std::max(since, pause->from) : since);
+  if (pause == nullptr || pause->until <= since) return delivered > since;
+  // A quota may have had room for the trial alone, or for a few messages more.
+  return delivered > pause->until && !evidence_.Suspicion(view);
 }
 
 absl::Time UnprovenMail::Deadline(const PathView& view, absl::Time since) const {
@@ -104,8 +109,9 @@ absl::Duration UnprovenMail::NextLook(const PathView& view, absl::Time since) co
   const absl::Duration wait =
       std::clamp(std::min(waited / 2, view.first_retry), kLookIntervalMin, kLookIntervalMax);
   if (waited < kDelayDsnAfter) return std::min(wait, kDelayDsnAfter - waited);
-  // The delay DSN is about to be delivered.
-  return std::min(wait, std::max(waited - kDelayDsnAfter, kLookIntervalMin));
+  const absl::Duration round = absl::Seconds(waiting_.size()) / kLooksPerSecond;
+  // At first, the delay DSN is about to be delivered.
+  return std::min(std::max(wait, round), std::max(waited - kDelayDsnAfter, kLookIntervalMin));
 }
 
 void UnprovenMail::AddFacts(const AttemptTask& task, const queue::rows::UnitRow& unit,
@@ -114,9 +120,7 @@ void UnprovenMail::AddFacts(const AttemptTask& task, const queue::rows::UnitRow&
   const auto is_refused = [](const auto& one) {
     return one.answer.from_remote && one.answer.code >= 400 && !one.answer.meaning.rule;
   };
-  if (report.HasOutcome(smtp::OutcomeClass::kDelivered) ||
-      std::ranges::none_of(report.outcomes, is_refused))
-    return;
+  if (std::ranges::none_of(report.outcomes, is_refused) || ShowsAcceptance(task, report)) return;
   const PathView view = evidence_.ViewOf(task);
   if (view.kind < HopKind::kMx) return;
   const bool is_smarthost = view.kind == HopKind::kSmarthost;
@@ -173,6 +177,13 @@ void UnprovenMail::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
   const bool waits = std::ranges::any_of(verdict.recipients, [](const RecipientRuling& one) {
     return one.rule == OutcomeRule::kUnprovenPath || one.rule == OutcomeRule::kPaused;
   });
+  // A repeat that has failed temporarily does not make the next refusal the first again.
+  if (!waits && before != nullptr && !report.is_replayed && report.destination_failed) {
+    Waiting mail = *before;
+    ++mail.attempts;
+    mail.is_released = true;
+    return Put(task, std::move(mail));
+  }
   if (!facts.unproven || !waits) return Put(task, std::nullopt);
   const auto is_content = [](const auto& one) { return one.phase > smtp::Phase::kData; };
   Put(task, Waiting{.kind = view.kind,
@@ -194,8 +205,11 @@ bool UnprovenMail::IsOutdated(const PathView& view, const Waiting& mail) const {
   if (mail.is_released || refused > view.now) return true;
   for (const Pause* pause : view.pauses) {
     if (pause->until <= refused) continue;
-    // At a smarthost, the trial that has passed is evidence like any other delivery.
-    if (pause->mail.stops_mail() ? view.kind != HopKind::kSmarthost || !pause->test->passed
+    // At a smarthost, other mail goes first, so that a second refusal can be final.
+    const bool gives_way = view.kind == HopKind::kSmarthost && pause->test->passed &&
+                           (view.now < pause->until + view.settle() || evidence_.Suspicion(view) ||
+                            evidence_.Delivered(view, std::nullopt).started > pause->until);
+    if (pause->mail.stops_mail() ? !gives_way
                                  : pause->mail.source == mail.address && !view.open.empty())
       return true;
   }

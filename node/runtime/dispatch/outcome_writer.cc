@@ -306,7 +306,10 @@ std::vector<MadeNotice> OutcomeWriter::MakeDelayNotices(const queue::MessageView
   if (message.row.envelope().sender().empty()) return {};
   std::vector<NoticeFact> delayed;
   AddOthersDelayed(message, /*unit=*/UINT32_MAX, policy, &delayed);
-  for (NoticeFact& fact : delayed) fact.needs_no_notify = true;
+  for (NoticeFact& fact : delayed) {
+    fact.needs_no_notify = true;
+    fact.retry_until = absl::InfinitePast();  // It may bounce in a moment.
+  }
   return notices_.Make(message, delayed, policy, now);
 }
 

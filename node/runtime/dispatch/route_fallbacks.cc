@@ -8,6 +8,7 @@
 #include "node/inbound/streams/provider_fields.h"
 #include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/limits/destination_limits.h"
+#include "node/outbound/reputation/mail_path.h"
 #include "node/outbound/reputation/outcome_rules.h"
 #include "node/replication/groups/groups.h"
 #include "node/security/outbound_auth/login_name.h"
@@ -128,7 +129,7 @@ void RouteFallbacks::Observe(const AttemptTask& task, AttemptFacts* facts) {
   if ((route.fallback == nullptr && !route.is_fallback) || report.hosts.empty()) return;
   const bool has_switched =
       parts_.policy.Current()->FallbackRecord(route, task.destination) != nullptr;
-  const bool has_delivered = report.HasOutcome(smtp::OutcomeClass::kDelivered);
+  const bool has_delivered = ShowsAcceptance(task, report);
   const smtp::RecipientOutcome* failure = nullptr;
   bool may_be_of_hop = false;
   for (size_t i = 0; i < report.outcomes.size(); ++i) {
