@@ -74,6 +74,15 @@ bool IsReportedWithItsMail(const Problem& problem, const admin::OverviewResponse
          });
 }
 
+void AddRecordConcerns(const std::vector<Problem>& problems, admin::OverviewResponse* response) {
+  std::map<Problem::Kind, size_t> shown;
+  for (const Problem& one : problems) {
+    if (TraitsOf(one.kind).origin == ProblemTraits::kRecords &&
+        !IsReportedWithItsMail(one, *response) && ++shown[one.kind] <= kConcernsPerKindMax)
+      AddConcern(one, response);
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<QueueByDestination> OverviewMaker::SummarizeQueue() const {
@@ -341,13 +350,7 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestina
     }
   }
   SummarizeHeldMail(status.queue(), &response);
-  std::map<Problem::Kind, size_t> shown;
-  for (const Problem& one : parts_.status.SharedProblems()) {
-    if (IsReportedWithItsMail(one, response)) continue;
-    if (TraitsOf(one.kind).origin == ProblemTraits::kRecords &&
-        ++shown[one.kind] <= kConcernsPerKindMax)
-      AddConcern(one, &response);
-  }
+  AddRecordConcerns(parts_.status.SharedProblems(), &response);
   parts_.add_findings(&response);
 
   parts_.figures.Ask([&](const MailFigures& figures) {
