@@ -61,6 +61,19 @@ std::string SubjectOfRefusal(const PathView& view, const AttemptTask& task,
              : mailbox;
 }
 
+// A next hop that gives moved mail another reason has not confirmed the first source's refusal.
+// A witness's refusal always counts, so that no further message is tried.
+bool HasOtherReason(const PathView& view, const AttemptTask& task,
+                    const smtp::RecipientOutcome& refused, const auto& series_by_source) {
+  if (view.kind == HopKind::kMx || task.attempts_before == 0) return false;
+  return std::ranges::any_of(series_by_source, [&](const auto& other) {
+    return other.first != view.source && !other.second.witness_wanted &&
+           other.second.cause != refused.answer.meaning.cause &&
+           std::ranges::any_of(other.second.refusals,
+                               [&task](const PathRefusal& one) { return IsOfTask(one, task); });
+  });
+}
+
 bool SharesHostWithOtherLogin(const PolicySettings& policy, const RouteSettings& route) {
   return std::ranges::any_of(policy.routes, [&route](const auto& one) {
     const RouteSettings& other = one.second;
@@ -241,7 +254,8 @@ void PathEvidence::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
   const PathView view = ViewOf(task);
   if (view.kind == HopKind::kNone) return;
   const auto position = static_cast<size_t>(refused - report.outcomes.begin());
-  const bool was_compared = Compare(view, task, &PathRefusal::refused_elsewhere);
+  const bool was_compared = !HasOtherReason(view, task, *refused, hops_[view.hop].series) &&
+                            Compare(view, task, &PathRefusal::refused_elsewhere);
   const std::optional<OutcomeRule> rule = verdict.recipients[position].rule;
   // Mail that has failed while the path worked has a cause of its own.
   const bool has_own_cause =
