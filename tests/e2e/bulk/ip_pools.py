@@ -285,7 +285,8 @@ def the_warm_up_held_across_restarts(world):
     # An hour's part of 200 at once, one more on each other node, and six times the even pace.
     most = 200 / 24 + 3 + (time.monotonic() - world.began) * 6 * 200 / 86400
     expect(0 < sent <= most, f"{sent} messages from the new address, at most {most:.0f} may be")
-    expect_equal([one.recipients for one in world.sink.records() if not one.sender], [], "bounces")
+    # The announcement of the pause, a minute after it began, has the null sender too.
+    expect_equal([one.recipients for one in world.sink.records() if b"delivery-status" in one.content], [], "bounces")
     return f"{sent} of {len(world.sink.records())} messages"
 
 
