@@ -68,9 +68,10 @@ TEST_F(RefusalSimTest, FindsALateBounce) {
 }
 
 TEST_F(RefusalSimTest, FindsARecordWithAWrongCause) {
-  ExpectErrorOnlyWith({.more_policy = R"(reply_rules { match: "zukalo" cause: "relaying" })"},
-                      {.refused = Refused::kOneMessage, .reply = "550 Zukalo", .is_quiet = true},
-                      "a wrong cause");
+  ExpectErrorOnlyWith(
+      {.more_policy = R"(reply_rules { match: "zukalo" cause: "relaying" })"},
+      {.refused = Refused::kOneMessage, .stage = kDot, .reply = "550 Zukalo", .is_quiet = true},
+      "a wrong cause");
 }
 
 }  // namespace
