@@ -43,7 +43,7 @@ TEST(StandingConcernsTest, TheHeadlineNamesTheCauseOfItsMood) {
   RankConcerns(&response);
   EXPECT_EQ(response.mood(), admin::TROUBLE);
   EXPECT_EQ(response.headline(),
-            "All 3 nodes accept mail. Needs attention: relay.test and 1 more.");
+            "All 3 nodes accept mail. Needs attention: the secret relay.test and 1 more.");
 }
 
 }  // namespace
