@@ -12,6 +12,7 @@ import re
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from types import ModuleType
 from typing import Any
 
@@ -20,6 +21,7 @@ import bench_body_hash
 import bench_campaign
 import bench_hosted
 import bench_idle
+import bench_internet
 import bench_latency
 import bench_links
 import bench_mailing
@@ -52,6 +54,9 @@ OPTIONS = {
     "sessions": "connections over which mail is offered at the same time",
     "connections-out": "most connections to the next hop at the same time",
     "runs": "the medians of so many are printed",
+    "seeds": "the medians of so many lists are printed",
+    "seed": "of the first list",
+    "jobs": "runs at the same time",
     "crashes": "kills of a node that is delivering a backlog",
     "rate": "messages a second",
     "seconds": "each run",
@@ -75,10 +80,14 @@ class Measurement:
     switches: tuple[tuple[str, str], ...] = ()  # Name, help.
     rows: tuple[str, ...] = ()  # Their names, if it selects them with bench_rows.py.
     release: bool = False  # The default of --release.
+    add_options: Callable[[argparse.ArgumentParser], None] | None = None  # For those that no other has.
 
 
 MAIL = {"messages": 10_000, "bytes": 1024, "sessions": 50, "connections-out": 50}
 MEASUREMENTS = {
+    "internet": Measurement(bench_internet, "time of a mailing to receivers with delays and limits, beside Postfix",
+                            {"messages": 5000, "seeds": 3, "seed": 1, "seconds": 600, "jobs": 1}, PROGRAMS[:2],
+                            add_options=bench_internet.add_options),
     "campaign": Measurement(bench_campaign, "signed, encrypted, full-size mail to many domains, beside Postfix",
                             {"messages": 10_000, "bytes": 40_960, "domains": 2000, "sessions": 50, "runs": 3},
                             switches=(("profile", "one run without Postfix, with CPU time by part"),
@@ -186,6 +195,8 @@ def make_parser() -> argparse.ArgumentParser:
                              help=f"{OPTIONS[option]} ({shown})", **more)
         for switch, text in measurement.switches:
             one.add_argument(f"--{switch}", action="store_true", help=text)
+        if measurement.add_options:
+            measurement.add_options(one)
         if measurement.rows:
             one.add_argument("--only", nargs="+", choices=measurement.rows, default=(), metavar="ROW",
                              help=f"measure only these rows: {', '.join(measurement.rows)}")
@@ -202,6 +213,8 @@ def make_parser() -> argparse.ArgumentParser:
 def run(name: str, options: argparse.Namespace) -> int:
     measurement = MEASUREMENTS[name]
     try:
+        if getattr(options, "report", False):
+            return int(measurement.module.report(options))
         # netns.enter() restarts this script after the build, where it cannot reach the Bazel server.
         if not os.environ.get("HOLDFAST_BIN") and not netns.inside() and not bench_pair.side():
             subprocess.run([BAZEL, "build", "--config=release", *measurement.targets], cwd=harness.ROOT, check=True)

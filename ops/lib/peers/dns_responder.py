@@ -65,8 +65,8 @@ def encode_record(name, kind, data, ttl):
     return encode_name(name) + struct.pack("!HHIH", kind, 1, ttl, len(data)) + data
 
 
-def reply_to(packet, answers, ttl=TTL_SECONDS):
-    """(name, the reply to one question; empty if there is to be none)."""
+def reply_to(packet, answers, ttl=TTL_SECONDS, zone="test"):
+    """(name, the reply to one question; empty if there is to be none). Negative answers have the SOA of `zone`."""
     identity, flags = struct.unpack("!HH", packet[:4])
     name, end = decode_name(packet, 12)
     kind = struct.unpack("!H", packet[end:end + 2])[0]
@@ -78,7 +78,7 @@ def reply_to(packet, answers, ttl=TTL_SECONDS):
     authority = []
     if not found and answer.rcode in (NOERROR, NXDOMAIN):
         start = encode_name("ns.test") + encode_name("root.test") + struct.pack("!IIIII", 1, 60, 60, 60, ttl)
-        authority = [encode_record("test", SOA, start, ttl)]
+        authority = [encode_record(zone, SOA, start, ttl)]
     # A reply, recursion available; the rest as asked.
     head = struct.pack("!HHHHHH", identity, (flags & 0x0100) | 0x8080 | answer.rcode, 1, len(found), len(authority), 0)
     return name, head + packet[12:end + 4] + b"".join(found + authority)
