@@ -62,7 +62,9 @@ def cells(runs: list[Result]) -> list[str]:
 
 
 def summary(results: list[Result]) -> str:
-    return _table([HEADER, *map(cells, by_row(results).values())])
+    notes = [f"{ROWS[run.row].title}, seed {run.seed}: {run.overloaded_nodes} of the nodes reported overload"
+             for run in results if run.overloaded_nodes]
+    return "\n".join([_table([HEADER, *map(cells, by_row(results).values())]), *notes])
 
 
 def details(run: Result) -> str:

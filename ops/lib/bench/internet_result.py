@@ -46,6 +46,7 @@ class Result:
     cpu_seconds: float
     bench_cpu_seconds: float  # Of the receivers and the load.
     mailing_status: list[dict[str, Any]]
+    overloaded_nodes: int = 0  # At any time since they started.
 
     def write(self, path: pathlib.Path) -> None:
         partial = path.with_suffix(".partial")

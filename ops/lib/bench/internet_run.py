@@ -102,6 +102,7 @@ class Run:
                     time.sleep(POLL_SECONDS)
                 end = time.monotonic()
             bounced, hand_overs = sender.bounced(), sender.hand_overs()
+            overloaded = sum("event=overloaded " in log for log in sender.logs())
         return Result(
             row=options.row, seed=options.seed, machine=options.machine, started=started,
             seconds=end - self._begin, submitted=submitted, arrivals=self._arrivals(self._bound),
@@ -112,7 +113,7 @@ class Run:
             receivers={name: self._receiver(name) for name in internet_receivers.NAMES if name in servers.tallies},
             bounced=sorted(bounced), silent_connections=internet_network.silent_connections(), hand_overs=hand_overs,
             cpu_seconds=sum(meter.seconds.values()), bench_cpu_seconds=time.process_time() - own_cpu,
-            mailing_status=self._samples)
+            mailing_status=self._samples, overloaded_nodes=overloaded)
 
 
 def main() -> None:

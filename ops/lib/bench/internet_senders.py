@@ -83,6 +83,7 @@ class Nodes(cluster.Cluster):
             stack.push(self)
             self.start()
             cases.wait_until(self._at_highest_level, cluster.FORM_SECONDS, "the highest feature level", poll=0.2)
+            cases.wait_until(self._move_home, cluster.SPREAD_SECONDS, "groups are at home", poll=0.5)
             self.settle()
             self._hand_overs_at_start = self._all_hand_overs()
             stack.pop_all()
@@ -96,12 +97,19 @@ class Nodes(cluster.Cluster):
         status = self.status()
         return bool(status["feature_level"] == max(node["feature_level"] for node in status["nodes"]))
 
+    def _move_home(self) -> bool:
+        """On a busy machine the nodes count as overloaded, and would not move groups themselves."""
+        away = self._away()
+        for group, home in away.items():
+            self.nodes[0].cli("cluster", "transfer", "--group", str(group), "--to", str(home), check=False)
+        return not away
+
     def send_mailing(self, addresses: Iterable[str]) -> None:
         people, text = self._folder / "people.csv", self._folder / "news.txt"
         people.write_text("\n".join(["email", *addresses, ""]))
         text.write_text(TEXT)
         self._mailing = self.nodes[0].cli_json("mailing", "send", "--list", str(people), "--text", str(text), "--from",
-                                               SENDER, "--subject", "News", "--no-wait", "--yes")["mailing"]["id"]
+                                               SENDER, "--subject", "News", "--no-wait")["mailing"]["id"]
 
     def mailing_status(self) -> Any:
         run = self.nodes[0].cli("--output", "json", "mailing", "status", self._mailing, check=False)
