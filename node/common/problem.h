@@ -37,6 +37,7 @@ struct Problem {
     kNoOutboundPath,
     kSessionsFull,
     kOutboundFault,
+    kAddressFamilyFails,
     kStoreDamage,
     kOldStore,
     kDuplicateNode,

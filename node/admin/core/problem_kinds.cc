@@ -24,6 +24,11 @@ constexpr ProblemTraits kProblemKinds[] = {
      "Find the clients that keep connections open, or raise sessions_max."},
     {Problem::kOutboundFault, "outbound_fault", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "The node does not reach some next hops that other nodes reach", ""},
+    {Problem::kAddressFamilyFails, "address_family_fails", ProblemTraits::kOwnNode,
+     admin::ATTENTION, ProblemTarget::NODE, "",
+     "Connections over IPv6 time out while IPv4 works, or the reverse",
+     "Check routing and firewalls for that address family. Mail uses the other one until a "
+     "connection succeeds."},
     {Problem::kStoreDamage, "store_damage", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "A scrub has found damage that is not repaired", ""},
     {Problem::kOldStore, "old_store", ProblemTraits::kOwnNode, admin::ATTENTION,
