@@ -26,6 +26,8 @@ constexpr size_t kBytesWithDotMax = 14 * 1024;
 constexpr size_t kDotAndFrameBytes = 128;
 
 constexpr std::chrono::seconds kPacketSizeTrusted(1);
+// The kernel or a router may give up before our own timeout.
+constexpr absl::Duration kSlowConnectFailure = absl::Seconds(2);
 
 // A malformed reply often still says why the server refuses, so this much of it is reported.
 constexpr size_t kUnparsedBytesMax = 300;
@@ -412,6 +414,8 @@ asio::awaitable<Connection::Opened> Connection::OpenOver(std::unique_ptr<Stream>
   } else {
     co_await impl->SayQuit();
     opened.failures.push_back({impl->remote, impl->Failure()});
+    opened.failures.back().failure.timed_out =
+        impl->silent && (stop == nullptr || !stop->stopped());
     // Whoever took minutes over EHLO would take them again.
     if (impl->silent) opened.failures.back().failure.retry_with_helo = false;
   }
@@ -432,11 +436,15 @@ asio::awaitable<Connection::Opened> OpenHop(asio::any_io_executor executor, Conn
   }
   if (options.stop == nullptr) options.stop = std::make_shared<OpenStop>();
   for (int i = 1;; ++i) {
+    const auto began = TimerClock::now();
     absl::StatusOr<std::unique_ptr<Stream>> stream =
         co_await options.stop->Connect(connector, executor, hop.endpoint, connect);
     if (!stream.ok()) {
       Connection::Opened nothing;
       nothing.failures.push_back(NoConnection(hop, stream.status()));
+      nothing.failures.back().failure.timed_out =
+          !options.stop->stopped() && absl::FromChrono(TimerClock::now() - began) >=
+                                          std::min(connect.timeout, kSlowConnectFailure);
       co_return nothing;
     }
     Connection::Opened opened = co_await Connection::OpenOver(*std::move(stream), hop, options);

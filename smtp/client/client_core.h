@@ -90,6 +90,8 @@ struct SessionFailure {
   // What a new connection to the same host may leave out and then work.
   bool retry_without_tls = false;
   bool retry_with_helo = false;
+  // A reply did not come in time, or connecting has failed only after seconds.
+  bool timed_out = false;
 };
 
 class ClientCore {

@@ -27,7 +27,8 @@ constexpr ProblemTraits kProblemKinds[] = {
     {Problem::kAddressFamilyFails, "address_family_fails", ProblemTraits::kOwnNode,
      admin::ATTENTION, ProblemTarget::NODE, "",
      "Connections over IPv6 time out while IPv4 works, or the reverse",
-     "Check routing and firewalls for that address family. Mail uses the other one until a "
+     "Check routing and firewalls for that address family, or disable it with ip_families. Mail "
+     "uses the other one until a "
      "connection succeeds."},
     {Problem::kStoreDamage, "store_damage", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "A scrub has found damage that is not repaired", ""},

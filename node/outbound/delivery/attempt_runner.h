@@ -31,6 +31,7 @@
 #include "node/outbound/delivery/primary_probe.h"
 #include "node/outbound/delivery/route_probe.h"
 #include "node/outbound/delivery/stage_probe.h"
+#include "node/outbound/delivery/unresponsive_hosts.h"
 #include "node/outbound/render/template_cache.h"
 #include "node/security/outbound_auth/provider_auth_gate.h"
 #include "node/security/tls/client_certificates.h"
@@ -116,6 +117,7 @@ class AttemptRunner {
   // before the first Start().
   using Observer = std::function<void(const AttemptTask&, const AttemptReport&)>;
   void SetObserver(Observer observer) { observer_ = std::move(observer); }
+  Problem FamilyProblem() const { return unresponsive_.FamilyProblem(clock_.SinceBoot()); }
   uint32_t running() const { return running_.load(std::memory_order_relaxed); }
 
  private:
@@ -161,6 +163,7 @@ class AttemptRunner {
   std::atomic<bool> draining_{false};
   std::atomic<uint64_t> seed_;
   smtp::HandshakeFailures troubles_;
+  UnresponsiveHosts unresponsive_;
 };
 
 }  // namespace holdfast::node

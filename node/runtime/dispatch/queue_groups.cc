@@ -202,7 +202,11 @@ void QueueGroups::AddDuties() {
     for (const auto& of_group : duties_) of_group->Tick();
   };
   duties.Add({.name = "scheduling", .context = apply, .pass = schedule});
-  duties.AddTicked("waiting_attempts", apply, *runner_);
+  const auto attend = [this](const DutyPass&) {
+    runner_->Tick();
+    parts_.health.Report(runner_->FamilyProblem());
+  };
+  duties.Add({.name = "waiting_attempts", .context = apply, .pass = attend});
 }
 
 void QueueGroups::HandOver(GroupId group, NodeId target) {
