@@ -16,6 +16,14 @@ constexpr absl::Duration kFailureLifetime = absl::Hours(2);
 
 }  // namespace
 
+void OutboundCheck::Entry::AdoptFinding(const Entry& other) {
+  finding = other.finding;
+  found_at = other.found_at;
+  reached_by = other.reached_by;
+  backoff = other.backoff;
+  due = std::max(due, other.due);
+}
+
 void OutboundCheck::OnReached(const OutboundTarget& target, absl::Duration now) {
   if (reached_.size() >= options_.targets_max) reached_.clear();
   reached_.insert_or_assign(target.name, Reached{target, now});
@@ -34,6 +42,11 @@ void OutboundCheck::OnFailed(const OutboundTarget& target, GroupId group, std::s
   entry.groups.insert(group);
   entry.last_failed = now;
   entry.failed_since = true;
+  if (!is_new || target.deferred_by.empty()) return;
+  for (const auto& [name, other] : failing_) {
+    if (other.finding != Finding::kNone && other.target.deferred_by == target.deferred_by)
+      return entry.AdoptFinding(other);
+  }
 }
 
 void OutboundCheck::OnBypassed(const std::string& name) {
@@ -88,9 +101,13 @@ OutboundCheck::Entry* OutboundCheck::Choose(bool known_only, bool may_be_local,
     return std::tuple(entry.finding == Finding::kLocal, reached_.contains(entry.target.name),
                       entry.urgent_since.has_value(), entry.finding == Finding::kNone, -entry.due);
   };
+  std::set<std::string> examined;
+  for (const auto& [name, entry] : failing_) {
+    if (entry.round && !entry.target.deferred_by.empty()) examined.insert(entry.target.deferred_by);
+  }
   Entry* best = nullptr;
   for (auto& [name, entry] : failing_) {
-    if (entry.round || now < entry.due) continue;
+    if (entry.round || now < entry.due || examined.contains(entry.target.deferred_by)) continue;
     const bool wanted = entry.finding == Finding::kLocal
                             ? may_be_local
                             : entry.urgent_since || (entry.failed_since && !lost_path_);
@@ -155,6 +172,7 @@ void OutboundCheck::OnProbe(const ProbeOrder& order, ProbeResult result, absl::D
     Conclude(entry, Finding::kNotLocal, now);
   } else {
     failing_.erase(found);
+    survey_due_ = std::min(survey_due_, now + options_.backoff_local_max);
     // The others were probably repaired with it.
     for (auto& [name, other] : failing_) {
       if (other.finding == Finding::kLocal) other.due = now;
@@ -184,26 +202,38 @@ void OutboundCheck::Conclude(Entry& entry, Finding finding, absl::Duration now) 
   const bool known = reached_.contains(entry.target.name);
   absl::Duration longest = known ? options_.backoff_known_max : options_.backoff_max;
   if (finding == Finding::kLocal) longest = options_.backoff_local_max;
+  const std::string& host = entry.target.deferred_by;
+  if (!host.empty()) longest = options_.backoff_max;
+  const int growth = host.empty() ? 2 : 4;
   if (finding == Finding::kLocal && entry.finding != finding && !lost_path_) {
     survey_due_ = std::min(survey_due_, now + options_.backoff_min);
   }
   entry.backoff =
-      finding == entry.finding ? std::min(2 * entry.backoff, longest) : options_.backoff_min;
+      finding == entry.finding ? std::min(growth * entry.backoff, longest) : options_.backoff_min;
   entry.finding = finding;
   entry.found_at = now;
   entry.due = now + entry.backoff;
   entry.failed_since = false;
   entry.urgent_since.reset();
   entry.round.reset();
+  if (host.empty()) return;
+  for (auto& [name, other] : failing_) {
+    if (&other == &entry || other.round || other.target.deferred_by != host) continue;
+    other.AdoptFinding(entry);
+    other.failed_since = false;
+    other.urgent_since.reset();
+  }
 }
 
 // One receiver that blocks this node's address must not move all groups.
 void OutboundCheck::RunSurvey(absl::Duration now, std::vector<ProbeOrder>* orders) {
   size_t local = 0;
+  absl::Duration interval = options_.survey_deferred_interval;
   absl::Duration since = absl::InfiniteDuration();
   for (const auto& [name, entry] : failing_) {
     if (entry.finding != Finding::kLocal) continue;
     ++local;
+    if (entry.target.deferred_by.empty()) interval = options_.backoff_local_max;
     since = std::min(since, entry.first_failed);
   }
   if (local == 0) {
@@ -234,7 +264,7 @@ void OutboundCheck::RunSurvey(absl::Duration now, std::vector<ProbeOrder>* order
       survey_->reached == 0 ? 0 : std::max(survey_->reached, static_cast<size_t>(delivered));
   lost_path_ = local + survey_->targets - survey_->reached > working;
   survey_.reset();
-  survey_due_ = now + options_.backoff_local_max;
+  survey_due_ = now + interval;
 }
 
 bool OutboundCheck::IsIsolatedFault(const std::string& name) const {

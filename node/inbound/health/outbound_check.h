@@ -46,6 +46,8 @@ struct OutboundCheckOptions {
   absl::Duration backoff_known_max = absl::Seconds(20);  // For a next hop that used to answer.
   absl::Duration backoff_local_max = absl::Minutes(1);
   absl::Duration backoff_max = absl::Minutes(30);
+  // Between surveys while all local faults have OutboundTarget::deferred_by.
+  absl::Duration survey_deferred_interval = absl::Hours(1);
   // Mail may expire on a result that is no older than this.
   absl::Duration result_lifetime = absl::Minutes(10);
 };
@@ -60,6 +62,9 @@ struct OutboundTarget {
   std::shared_ptr<const PathResult> failure = nullptr;  // Null: no host has answered.
   // Its first examination waits for so long, unless mail is about to expire.
   absl::Duration delay = {};
+  // The MX host that has deferred the mail, if any. Each probe is a further refusal there, so one
+  // examination serves all its targets, and the backoff grows fourfold.
+  std::string deferred_by = {};
 };
 
 struct ProbeOrder {
@@ -142,6 +147,8 @@ class OutboundCheck {
     std::optional<absl::Duration> urgent_since;  // Mail is kept beyond its expiry.
     uint64_t round_number = 0;
     std::optional<Round> round;
+
+    void AdoptFinding(const Entry& other);
   };
 
   struct Reached {

@@ -19,6 +19,13 @@ class OutboundCheckTest : public ::testing::Test {
   void Fail(const std::string& name = "relay:25", uint32_t group = 1) {
     check_.OnFailed({name, "far.test", "a@near.test"}, GroupId{group}, "Connection refused", now_);
   }
+  void DeferDomains(int from, int to) {
+    for (int i = from; i < to; ++i) {
+      OutboundTarget target{format("d{}:25", i), "far.test", ""};
+      target.deferred_by = "192.0.2.25";
+      check_.OnFailed(target, GroupId{1}, "Later", now_);
+    }
+  }
   void Reach(const std::string& name) { check_.OnReached({name, "far.test", ""}, now_); }
   void RunFor(absl::Duration length) {
     for (const absl::Duration end = now_ + length; now_ < end; now_ += absl::Milliseconds(250)) {
@@ -179,6 +186,28 @@ TEST_F(OutboundCheckTest, ManyFailuresCostFewProbes) {
   RunFor(absl::Seconds(4));
   EXPECT_TRUE(LostPath());
   EXPECT_LE(probes_, 12 * 5);
+}
+
+TEST_F(OutboundCheckTest, AHostThatDefersManyDomainsGetsFewProbes) {
+  answers_[2] = answers_[3] = ProbeResult::kNotReached;
+  for (int minute = 0; minute < 60; ++minute) {
+    DeferDomains(minute, minute + 5);
+    RunFor(absl::Minutes(1));
+  }
+  EXPECT_LE(probes_, 2 * 7);
+}
+
+TEST_F(OutboundCheckTest, AHostThatDefersOnlyThisNodeGetsFewProbes) {
+  Reach("same-host:25");
+  DeferDomains(0, 20);
+  RunFor(absl::Minutes(1));
+  probes_ = 0;
+  RunFor(absl::Minutes(59));
+  EXPECT_TRUE(LostPath());
+  EXPECT_LE(probes_, 3 * 4);
+  answers_[1] = ProbeResult::kReached;
+  RunFor(absl::Minutes(31));
+  EXPECT_FALSE(LostPath());
 }
 
 TEST_F(OutboundCheckTest, MailDoesNotExpireWhileNoPeerAnswers) {

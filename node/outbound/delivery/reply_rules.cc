@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "node/outbound/delivery/failure_classes.h"
+#include "node/outbound/limits/destination_limits.h"
 #include "smtp/client/answer.h"
 #include "smtp/client/refusal.h"
 #include "smtp/protocol/address.h"
@@ -90,6 +91,12 @@ absl::Duration ApplyReplyRules(const ReplyContext& context, smtp::TransactionRes
     longest = std::max(longest, wait);
   }
   return longest;
+}
+
+bool NeedsRareProbes(const PolicySnapshot& policy, const std::string& destination,
+                     const std::string& sender) {
+  return !ReplyContextOf(policy, destination, sender).configured &&
+         LimitsOf(policy, destination).backoff.first >= absl::Minutes(1);
 }
 
 }  // namespace holdfast::node

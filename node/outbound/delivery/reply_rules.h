@@ -36,4 +36,9 @@ void AttributeQuotedSender(const std::string& sender, const std::string& recipie
 void ApplyReplyRules(const ReplyContext& context, const std::string& host,
                      smtp::SessionFailure* failure);
 
+// Whether probes and trials become rare while this mail is deferred. That protects our reputation
+// at MX hosts, unless the operator has asked for retries within a minute.
+bool NeedsRareProbes(const PolicySnapshot& policy, const std::string& destination,
+                     const std::string& sender);
+
 }  // namespace holdfast::node

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "node/outbound/delivery/failure_classes.h"
+#include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/limits/pause_lookup.h"
 #include "node/outbound/limits/route_selector.h"
 #include "node/outbound/pools/source.h"
@@ -17,6 +19,7 @@ constexpr absl::Duration kClaimDelayPerRank = absl::Milliseconds(100);
 constexpr absl::Duration kClaimVisibleWithin = absl::Seconds(1);
 constexpr absl::Duration kUpkeepInterval = absl::Seconds(1);
 constexpr absl::Duration kLargeTrialWait = absl::Minutes(5);
+constexpr absl::Duration kDeferredTrialWaitMax = absl::Minutes(15);
 constexpr size_t kUpkeepChangesMax = 10;
 
 bool IsTrialDue(const Pause* pause, absl::Time now) {
@@ -67,6 +70,18 @@ bool HasOtherCause(const AttemptReport& report, const Pause& pause) {
              one.outcome == smtp::OutcomeClass::kTemporary) ||
             meaning.scope == smtp::ReplyScope::kSourceAddress);
   });
+}
+
+// An MX host still defers our address, after the first trials have had time to narrow the pause.
+bool KeepsDeferring(const AttemptTask& task, const AttemptReport& report, const Pause& pause) {
+  const auto defers = [&pause](const smtp::RecipientOutcome& one) {
+    return one.answer.code / 100 == 4 && IsAboutAddress(one) &&
+           one.answer.meaning.cause == pause.test->cause &&
+           one.answer.meaning.scope != smtp::ReplyScope::kDomain;
+  };
+  return !report.not_sent && report.ended >= pause.from + pause.test->interval &&
+         std::ranges::all_of(report.outcomes, defers) &&
+         NeedsRareProbes(*task.policy, task.destination, task.mailer.sender);
 }
 
 }  // namespace
@@ -213,6 +228,9 @@ void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
     if (is_refused) AddToEvidence(RefusedMailOf(task), &*next.test);
     if (is_wasted) {
       next.test->next_trial = std::min(next.test->next_trial, now + kRepeatAfter);
+      pause_store_.Update(next);
+    } else if (KeepsDeferring(task, report, next)) {
+      next.test->next_trial = now + std::min(2 * (now - next.from), kDeferredTrialWaitMax);
       pause_store_.Update(next);
     } else if (delivered || IsInconclusive(report, next)) {
       // An unclear reply may be the same fault in other words.

@@ -9,6 +9,7 @@
 // Mail outside the evidence (pause_evidence.h) gets a trial in every interval. Mail within it gets
 // one in every second interval, and is postponed in between, so it takes no other mail's turn.
 // Mail that resembles the evidence is postponed by seconds, so that its permits go to other mail.
+// While an MX host defers our address, the intervals grow for all mail.
 //
 // The control group's leader also ends pauses that a new policy has made pointless.
 //

@@ -127,6 +127,22 @@ TEST_F(WideRefusalsTest, MailOutsideTheEvidenceIsTriedEachMinute) {
   }
 }
 
+TEST_F(WideRefusalsTest, TrialsBecomeRareWhileAnMxHostDefersOurAddress) {
+  level_.Agree(5);
+  code_ = 450;
+  Refuse(5);
+  int trials = 0;
+  for (int minute = 0; minute < 60; ++minute) {
+    clock_.Advance(absl::Minutes(1));
+    const Task task = Mail();
+    if (!BecomesTrial(task)) continue;
+    ++trials;
+    Attempt(task, kListedReply);
+  }
+  EXPECT_GE(trials, 5);
+  EXPECT_LE(trials, 7);
+}
+
 // The pauses of hosted domains and mass failures begin without evidence.
 TEST_F(WideRefusalsTest, ARefusedTrialDoesNotTakeTheNextOneToo) {
   level_.Agree(5);

@@ -7,6 +7,8 @@
 
 #include "base/crc32c.h"
 #include "base/text.h"
+#include "node/outbound/delivery/failure_classes.h"
+#include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/pools/source.h"
 
 namespace holdfast::node {
@@ -84,6 +86,11 @@ absl::Duration OutboundMonitor::OnAttempt(const AttemptTask& task, const Attempt
     return absl::ZeroDuration();
   target.failure = std::make_shared<const PathResult>(*failure);
   if (refuted == nullptr && !ReachedNoHost(report)) target.delay = kAnsweredHostDelay;
+  if (failure->refused && !failure->permanent &&
+      NeedsRareProbes(*task.policy, task.destination, task.transaction.reverse_path)) {
+    target.deferred_by = report.host.address.empty() ? report.host.remote : report.host.address;
+    if (IsSpecificToDestination(first)) target.deferred_by += " for " + task.destination;
+  }
   // Other mail for that next hop succeeds, and must not clear this failure.
   if (failure->phase == smtp::Phase::kMail) target.name += " with all its extensions";
   const bool is_expired = expired();
