@@ -34,6 +34,7 @@ struct SourceRequest {
   std::vector<std::string> paused = {};     // Addresses that must not be used.
   std::vector<std::string> preferred = {};  // Those that come before all others.
   std::vector<std::string> usable = {};     // With SMTP AUTH: the pool's addresses that nodes hold.
+  bool backoff_grows = false;               // While the receiver goes on deferring the address.
 };
 
 struct Source {

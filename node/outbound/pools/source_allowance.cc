@@ -27,6 +27,14 @@ constexpr double kRecentSeconds = 60;
 constexpr double kFullRateMin = 1;
 constexpr uint32_t kBlocksToPause = 5;
 constexpr uint32_t kFailuresToPause = 3;
+constexpr absl::Duration kRepeatedPauseMax = absl::Minutes(15);
+
+// Three times the last pause, unless that has ended long ago.
+absl::Duration RepeatedPause(const command::SourceRestriction& last, absl::Time now) {
+  const absl::Time end = absl::FromUnixMicros(last.paused_until_us());
+  if (now > end + kRepeatedPauseMax) return absl::ZeroDuration();
+  return std::min(3 * (end - absl::FromUnixMicros(last.changed_us())), kRepeatedPauseMax);
+}
 
 double ConfiguredRate(const SourceRequest& request) {
   return request.rate ? request.rate->count / absl::ToDoubleSeconds(request.rate->per) : 0;
@@ -196,6 +204,10 @@ bool SourceAllowance::OnVerdict(SourceVerdict verdict, const std::string& reply,
     case SourceVerdict::kDeferred:
     case SourceVerdict::kUnreached:
       if (++failures_ >= kFailuresToPause) pause = limits.request.backoff;
+      if (failures_ > kFailuresToPause && verdict == SourceVerdict::kDeferred &&
+          limits.request.backoff_grows) {
+        pause = std::max(pause, RepeatedPause(restriction(), now));
+      }
       break;
     case SourceVerdict::kNotForMail:
       break;

@@ -170,6 +170,16 @@ TEST_F(SourceSelectorTest, ABlockIsNotFinalWhileAnotherAddressWasOnlyDeferred) {
   EXPECT_TRUE(judged_.keep_queued);
 }
 
+TEST_F(SourceSelectorTest, ThePauseOfADeferredAddressGrows) {
+  addresses().pop_back();
+  request_.backoff_grows = true;
+  int attempts = 0;
+  for (int i = 0; i < 360; ++i, clock_.Advance(absl::Seconds(10)))
+    attempts += !Attempt(0, SourceVerdict::kDeferred).empty();
+  EXPECT_GE(attempts, 8);
+  EXPECT_LE(attempts, 10);
+}
+
 TEST_F(SourceSelectorTest, RepeatedBlocksPauseTheAddressForThatReceiverOnAllNodes) {
   addresses().pop_back();
   for (int i = 1; i <= 5; ++i) {

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "node/config/stream_settings.h"
 #include "node/outbound/delivery/failure_classes.h"
+#include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/pools/pools.h"
 #include "node/outbound/pools/shared_addresses.h"
@@ -252,6 +253,7 @@ std::optional<SourceRequest> SourceEntry::RequestFor(const Mail& mail, const Nex
   }
   request.backoff =
       std::min(request.backoff, LimitsOf(*mail.policy, mail.destination).backoff.first);
+  request.backoff_grows = NeedsRareProbes(*mail.policy, mail.destination, mail.sender);
   request.pause_when_blocked =
       policy.pause_when_refused && !parts_.level.Has(Feature::kTestedPauses);
   return request;
