@@ -257,6 +257,7 @@ class PolicyReader {
 
   static void ReadDestinationLimits(const ConfigScope& scope, std::string_view connections_field,
                                     DestinationSettings* destination) {
+    destination->has_connections_max |= scope.Has(connections_field);
     scope.ReadNumber(connections_field, &destination->connections_max, 1, kCountMax);
     scope.ReadNumber("recipients_per_transaction_max", &destination->recipients_per_transaction_max,
                      1, kCountMax);
@@ -472,6 +473,7 @@ class PolicyReader {
                             destinations.messages_per_connection_max, std::nullopt, std::nullopt};
     const ConfigScope limits = root_.Nested("limits");
     general.is_given = limits.Has("connections_per_next_hop_max");
+    general.has_connections_max = general.is_given || destinations.has_connections_max;
     limits.ReadNumber("connections_per_next_hop_max", &general.connections_max, 1, kCountMax);
     for (int i = 0; i < root_.CountOf("next_hops"); ++i) {
       const ConfigScope scope = root_.Nested("next_hops", i);
@@ -488,6 +490,7 @@ class PolicyReader {
       NextHopSettings rule = general;
       rule.pattern = below ? "." + *key : *key;
       rule.is_given = true;
+      rule.has_connections_max |= scope.Has("connections_max");
       scope.ReadNumber("connections_max", &rule.connections_max, 1, kCountMax);
       scope.ReadNumber("messages_per_connection_max", &rule.messages_per_connection_max, 1,
                        kCountMax);

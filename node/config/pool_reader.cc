@@ -124,6 +124,7 @@ std::shared_ptr<const PoolSettings> ReadPools(const ConfigScope& root) {
   }
   const ConfigScope shaping = root.Nested("shaping");
   const DurationBounds bounds{absl::Seconds(1), absl::Hours(24)};
+  pools->shaping.has_recovery_interval = shaping.Has("recovery_interval");
   shaping.ReadDuration("recovery_interval", &pools->shaping.recovery_interval, bounds);
   shaping.ReadDuration("block_pause", &pools->shaping.block_pause, bounds);
   pools->shaping.has_block_pause = shaping.Has("block_pause");

@@ -41,6 +41,7 @@ struct ShapingSettings {
   absl::Duration recovery_interval = absl::Minutes(10);
   absl::Duration block_pause = absl::Hours(1);
   bool has_block_pause = false;  // The policy sets it, so the pause is not tested.
+  bool has_recovery_interval = false;
 };
 
 struct PoolSettings {

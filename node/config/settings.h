@@ -81,6 +81,7 @@ struct DestinationSettings {
   uint32_t messages_per_connection_max = 100;
   std::optional<RateLimit> message_rate;
   RetrySettings retry;
+  bool has_connections_max = false;  // It is written, here or in `limits`.
 };
 
 struct LimitSettings {
@@ -99,6 +100,7 @@ struct NextHopSettings {
   std::optional<RateLimit> address_message_rate;
   // Somebody set a limit. Else a destination's own rule may go beyond it.
   bool is_given = false;
+  bool has_connections_max = false;  // It is written, here or in `limits`.
 };
 
 enum class BareNewlines { kNormalize, kRefuse };

@@ -21,6 +21,8 @@ constexpr absl::Duration kShortFor = absl::Seconds(2);
 constexpr double kWantedOverRecent = 1.5;
 // Peaks are those of this interval and the one before, however often they are asked for.
 constexpr absl::Duration kPeakInterval = absl::Seconds(1);
+// So many waiting messages of one group are a backlog.
+constexpr uint32_t kBacklogUnits = 15;
 
 Allowance AllOf(const LimitKey&, const DestinationLimits& limits) {
   return {static_cast<double>(limits.concurrency_max), static_cast<double>(limits.rate_messages)};
@@ -38,6 +40,7 @@ AttemptPermits::AttemptPermits(const PermitOptions& options, AllowanceFor allowa
 
 void AttemptPermits::Advance(absl::Duration now) {
   now_ = std::max(now_, now);
+  receivers_.Advance(now_);
   warm_after_ = now_ - options_.idle_lifetime;
   quick_after_ = now_ - options_.behind_within;
 }
@@ -82,7 +85,7 @@ void AttemptPermits::Remember(Entry& entry, uint32_t asker, const PermitWant& wa
     same->more = more;
     same->asked = now_;
   }
-  CountWishes(entry);
+  if (!want.key.is_receiver()) CountWishes(entry);
 }
 
 // The turn of one that is served again and again ends all the same: others may be waiting.
@@ -123,6 +126,10 @@ void AttemptPermits::CountWishes(Entry& entry) {
 }
 
 void AttemptPermits::WantMore(uint32_t asker, const LimitKey& key, uint32_t more) {
+  if (key.is_receiver()) {
+    if (more >= kBacklogUnits) receivers_.OnBacklog(std::string(key.name()));
+    return;
+  }
   Entry* const entry = Find(key);
   if (entry == nullptr) return;
   for (Wish& wish : entry->wishes) {
@@ -499,15 +506,13 @@ void AttemptPermits::Tell(const LimitKey& key, uint32_t slot, const AttemptFindi
   Health& health = entry->health;
   switch (finding.kind) {
     case AttemptFinding::Kind::kAnswered:
+    case AttemptFinding::Kind::kTooMany:
       if (health.OnAnswered(options_.health, limits.concurrency_max, finding.has_others, now_)) {
         ++backoffs_ended_;
       }
       return;
     case AttemptFinding::Kind::kUnreachable:
       health.OnUnreachable(options_.health, limits.backoff, finding.why, began, now_, luck);
-      return;
-    case AttemptFinding::Kind::kTooMany:
-      health.OnTooMany(options_.health, limits.backoff, finding.why, entry->busy, began, now_);
       return;
   }
 }
@@ -610,7 +615,7 @@ void AttemptPermits::VisitDemands(const Visitor& visitor) {
   EraseIf([&](auto& one) {
     auto& [key, entry] = one;
     DropOldWishes(entry);
-    visitor(key, entry.limits, DemandOf(entry));
+    if (!key.is_receiver()) visitor(key, entry.limits, DemandOf(entry));
     if (next_peak) {
       entry.all.last_peak = std::exchange(entry.all.peak, entry.busy);
       entry.priority.last_peak =

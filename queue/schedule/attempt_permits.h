@@ -53,7 +53,9 @@
 #include "queue/schedule/health.h"
 #include "queue/schedule/limit_key.h"
 #include "queue/schedule/permit_types.h"
+#include "queue/schedule/receiver_limits.h"
 #include "queue/schedule/route_backoffs.h"
+#include "queue/schedule/route_lookup.h"
 #include "queue/schedule/scheduler_types.h"
 
 namespace holdfast::queue {
@@ -88,6 +90,19 @@ class AttemptPermits {
   bool MayTakeMessage(uint32_t asker, const PermitWant& want);
   void TakeMessage(uint32_t asker, const PermitWant& want);
   void GiveBackMessage(const LimitKey& key);
+  // The same for the adaptive limits of a receiver. The reservation is released when the attempt
+  // has chosen its source address, or has ended.
+  bool MayReserve(uint32_t asker, const ReceiverRoute& route, bool bulk);
+  void Reserve(uint32_t asker, const ReceiverRoute& route, bool bulk);
+  bool HasWaiters(const LimitKey& key) const;
+  ReceiverLimits& receivers() { return receivers_; }
+  const ReceiverLimits& receivers() const { return receivers_; }
+  // An operator has asked for attempts there.
+  void ResetReceiver(const std::string& id) { backoffs_ended_ += receivers_.Reset(id) ? 1 : 0; }
+  // Whether an attempt there has just left a connection that such mail can use.
+  bool HasIdleConnection(const NextHopLimits& next_hop) const;
+  // Another attempt closes the idle connection of this slot (ReceiverLease::close_first).
+  void OnClosing(const SlotName& name);
   // Counts a probe's connection at each place, and a message if `sends_mail`. False: ask again.
   // Stalled attempts may hold all permits, so probes ignore backoffs and may exceed the allowance
   // by one connection and one message, which attempts then wait for.
@@ -254,6 +269,7 @@ class AttemptPermits {
   absl::flat_hash_map<absl::string_view, Entry*> by_key_;
   std::map<std::string, PermitWait> bars_;  // By login; those that are over go with the next.
   RouteBackoffs route_backoffs_;
+  ReceiverLimits receivers_{options_.idle_timeout};
 };
 
 }  // namespace holdfast::queue

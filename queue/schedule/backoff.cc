@@ -20,6 +20,9 @@ absl::Duration BackoffOf(const LimitKey& destination, const Route& route,
     const PermitWait bar = permits.BarOf(name);
     if (bar.why == Why::kBackoff) until = std::max(until, bar.until);
   }
+  if (const ReceiverRoute* const to = route.receiver.get()) {
+    until = std::max(until, permits.receivers().ClosedUntil(to->receiver.id, to->stream));
+  }
   return until - permits.now();
 }
 

@@ -127,6 +127,7 @@ uint32_t Destination::WantsMore(size_t units) const {
 void Destination::OnGrant() {
   ++in_flight_;
   ++granted_in_turn;
+  overtaken = 0;
   waits_for_permit = false;
 }
 

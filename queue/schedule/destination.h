@@ -119,6 +119,7 @@ class Destination {
   std::optional<LimitKey> parked_at;
   std::list<Destination*>::iterator place;  // In the ring, that line, or the remembered ones.
   uint32_t granted_in_turn = 0;
+  uint32_t overtaken = 0;  // At the head of its line, since its last grant.
   bool waits_for_permit = false;
   std::string served;  // The lane that had its turn last.
   // All lanes that it had were closed until then, as of AttemptPermits::backoffs_ended().

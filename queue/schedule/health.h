@@ -1,15 +1,13 @@
 // queue/schedule/health.h
-// Health tracks the state of one next hop or destination from the results of attempts: its adaptive
-// concurrency limit, and its backoff.
+// Health tracks the state of one next hop or destination from the results of attempts: whether it
+// can be reached. Its limits are the subject of adaptive_limit.h.
 //
 //   - Answered attempts raise the concurrency, doubling it with each round.
 //   - Several consecutive connection failures start a backoff. One attempt at a time
 //     then probes the host, and each failed probe doubles the backoff. An answer resets it.
-//   - A rate limit reply causes a short *pause* and halves the concurrency, which then grows
-//     slowly, by one at a time.
 //
 // The caller's retry rule bounds the backoff: the first by its first interval, and all by its
-// longest. A caller with alternative hosts waits only for pauses, not for a backoff, and its
+// longest. A caller with alternative hosts does not wait for a backoff, and its
 // successes do not show that this host has recovered.
 //
 // Threads: as its owner; pure.
@@ -28,10 +26,6 @@ struct HealthOptions {
   uint32_t failures_to_rest = 3;
   absl::Duration rest_first = absl::Minutes(1);  // Doubles with each failed probe.
   absl::Duration rest_max = absl::Minutes(30);
-  // After the first rate limit reply; doubles until an attempt gets another answer.
-  absl::Duration pause_first = absl::Seconds(5);
-  // After a rate limit reply, the concurrency grows by one per interval without another.
-  absl::Duration raise_interval = absl::Seconds(10);
 };
 
 // Bounds of the backoff, from the caller's retry rule.
@@ -64,15 +58,12 @@ class Health {
                   absl::Duration now);
   bool OnUnreachable(const HealthOptions& options, const BackoffBounds& bounds, std::string why,
                      absl::Duration began, absl::Duration now, uint64_t random_bits);
-  // `running`: the attempts in progress there at the time, including this one.
-  bool OnTooMany(const HealthOptions& options, const BackoffBounds& bounds, std::string why,
-                 uint32_t running, absl::Duration began, absl::Duration now);
   // Ends the backoff, because an operator asked for attempts or the route has changed.
   void Wake();
 
   // The end of the backoff within `bounds`; in the past if there is none.
   absl::Duration BackoffUntil(const BackoffBounds& bounds) const;
-  // The reason for the backoff, probing or throttling; empty if healthy.
+  // The reason for the backoff or probing; empty if healthy.
   const std::string& why() const { return why_; }
   // Whether a single attempt probes the host while the others wait.
   bool IsProbed(const HealthOptions& options) const {
@@ -84,19 +75,11 @@ class Health {
   bool IsForgettable(const HealthOptions& options) const;
 
  private:
-  static constexpr uint32_t kNoCeiling = UINT32_MAX;
-
-  void BackOffFor(absl::Duration delay, std::string why, absl::Duration now);
-
   uint32_t concurrency_;
-  uint32_t ceiling_ = kNoCeiling;  // Set by a rate limit reply.
-  absl::Duration ceiling_since_;
   uint32_t failures_ = 0;  // In a row.
-  uint32_t refusals_ = 0;  // Consecutive rounds of rate limit replies.
   absl::Duration backoff_;
   absl::Duration backoff_since_ = -absl::InfiniteDuration();
   absl::Duration backoff_until_ = -absl::InfiniteDuration();
-  bool pauses_ = false;  // The current delay is a pause, not a backoff.
   std::string why_;
 };
 

@@ -32,6 +32,7 @@ struct Allowance {
 struct PermitOptions {
   // So long an unused connection may stay open.
   absl::Duration idle_lifetime = absl::Seconds(5);
+  absl::Duration idle_timeout = absl::Seconds(5);  // The same until its QUIT is sent.
   // A scheduler that doesn't ask again for so long wants nothing any more.
   absl::Duration wish_lifetime = absl::Milliseconds(500);
   // Whose turn it is goes first for so long. Zero: for one permit.

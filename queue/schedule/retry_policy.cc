@@ -31,9 +31,10 @@ Judgement JudgeRecipient(const RecipientResult& result, bool past_expiry) {
 
 absl::Time NextDue(absl::Time now, uint32_t attempts, const RetryRule& rule, uint64_t luck) {
   const absl::Duration wait = WaitFor(attempts, rule);
-  // A share of the wait in thousandths of a percent, from -jitter to +jitter.
+  // A share of the wait in thousandths of a percent, up to the jitter. It never shortens
+  // the wait, because a retry before the end of greylisting is wasted.
   const int64_t jitter = std::min<int64_t>(rule.jitter_percent, 100) * 1000;
-  const int64_t share = static_cast<int64_t>(luck % static_cast<uint64_t>(2 * jitter + 1)) - jitter;
+  const auto share = static_cast<int64_t>(luck % static_cast<uint64_t>(jitter + 1));
   return now + wait + wait / 100'000 * share;
 }
 

@@ -31,9 +31,9 @@ TEST(RetryPolicyTest, JitterStaysWithinItsShareAndUsesAllOfIt) {
     least = std::min(least, wait);
     most = std::max(most, wait);
   }
-  EXPECT_GE(least, absl::Minutes(4));
+  EXPECT_GE(least, absl::Minutes(5));
   EXPECT_LE(most, absl::Minutes(6));
-  EXPECT_LT(least, absl::Minutes(4) + absl::Seconds(5));
+  EXPECT_LT(least, absl::Minutes(5) + absl::Seconds(5));
   EXPECT_GT(most, absl::Minutes(6) - absl::Seconds(5));
 }
 

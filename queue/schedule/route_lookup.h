@@ -5,11 +5,13 @@
 // Threads: values; RouteLookup is called in the apply context.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "queue/schedule/receiver_types.h"
 #include "queue/schedule/scheduler_types.h"
 #include "queue/state/subqueue.h"
 
@@ -22,6 +24,13 @@ struct Originator {
   Subqueue subqueue = {};
 };
 
+// The adaptive limits that mail waits for.
+struct ReceiverRoute {
+  Receiver receiver;
+  std::string stream;  // Empty if the mail leaves from the node's own address.
+  LimitKey key;        // Mail with the same key competes for the same source addresses.
+};
+
 struct Route {
   DestinationLimits limits;
   // nullopt if no attempt has looked it up yet, or if it has no limits of its own.
@@ -31,6 +40,8 @@ struct Route {
   std::string name;
   // The route is closed while one of these is barred (AttemptPermits::Bar()).
   std::vector<std::string> bars = {};
+  // Null if no attempt has looked up the hosts yet.
+  std::shared_ptr<const ReceiverRoute> receiver = nullptr;
 };
 
 class RouteLookup {

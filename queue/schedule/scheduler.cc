@@ -31,6 +31,10 @@ std::optional<uint32_t> Scheduler::TakeNextHop(const UnitKey& key, uint64_t atte
   return cores_->CoreOf(attempt_id).TakeNextHop(key, attempt_id, place);
 }
 
+bool Scheduler::EnterReceiver(const UnitKey& key, uint64_t attempt_id, const std::string& id) {
+  return cores_->CoreOf(attempt_id).EnterReceiver(key, attempt_id, id);
+}
+
 std::vector<Grant> Scheduler::Tick(absl::Time now, const TablesReader& reader) {
   return cores_->Tick(now, reader, true);
 }

@@ -76,6 +76,9 @@ class Scheduler {
   // own, which is given back with its others; nullopt: it has to wait, so end it as kNotSent.
   std::optional<uint32_t> TakeNextHop(const UnitKey& key, uint64_t attempt_id,
                                       const NextHopLimits& place);
+  // The attempt is about to ask ReceiverLimits for its lease. False: it was granted before the
+  // receiver was known and it is not its turn there, so end it as kNotSent.
+  bool EnterReceiver(const UnitKey& key, uint64_t attempt_id, const std::string& id);
 
   // Starts what can start now. `reader` sees at least the batches passed to OnEvents().
   std::vector<Grant> Tick(absl::Time now, const TablesReader& reader);

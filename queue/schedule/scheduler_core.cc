@@ -148,6 +148,11 @@ void Scheduler::Core::GiveBack(InFlight& attempt, const AttemptEnded& ended) {
   if (std::exchange(attempt.has_stream_message, false) && !used) {
     permits_.GiveBackMessage(stream_key_);
   }
+  if (const auto to = std::exchange(attempt.receiver, nullptr)) {
+    if (std::exchange(attempt.has_reservation, false))
+      permits_.receivers().Release(to->receiver.id);
+    permits_.OnMoreAllowed(to->key);
+  }
   if (attempt.slot) {
     const LimitKey key = LimitKey::Destination(attempt.destination);
     const Found found = is_own             ? Found::kUnreachable
@@ -215,10 +220,33 @@ std::optional<uint32_t> Scheduler::Core::TakeNextHop(const UnitKey& key, uint64_
   return taken.slots.front();
 }
 
-void Scheduler::Core::Park(Destination& destination, bool at_front) {
-  destination.parked_at = destination.route().next_hop->key;
-  std::list<Destination*>& line = parked_[*destination.parked_at];
-  line.splice(at_front ? line.begin() : line.end(), ring_, destination.place);
+bool Scheduler::Core::EnterReceiver(const UnitKey& key, uint64_t attempt_id,
+                                    const std::string& id) {
+  const auto found = in_flight_.find(key);
+  if (found == in_flight_.end() || found->second.attempt_id != attempt_id) return false;
+  InFlight& attempt = found->second;
+  attempt.rescheduled = true;  // If it gets no lease.
+  if (std::exchange(attempt.has_reservation, false)) {
+    permits_.receivers().Release(attempt.receiver->receiver.id);
+    permits_.OnMoreAllowed(attempt.receiver->key);
+  }
+  if (attempt.receiver != nullptr && attempt.receiver->receiver.id == id) return true;
+  AskLimits(attempt.destination);
+  attempt.receiver = RouteOf(attempt.destination).receiver;
+  return attempt.receiver == nullptr || attempt.receiver->receiver.id != id ||
+         !permits_.HasWaiters(attempt.receiver->key);
+}
+
+const LimitKey* Scheduler::Core::FullHop(const Route& route,
+                                         const std::map<LimitKey, uint32_t>& full) {
+  if (route.receiver != nullptr && full.contains(route.receiver->key)) return &route.receiver->key;
+  return route.next_hop && full.contains(route.next_hop->key) ? &route.next_hop->key : nullptr;
+}
+
+void Scheduler::Core::Park(Destination& destination, const LimitKey& line, bool at_front) {
+  destination.parked_at = line;
+  std::list<Destination*>& parked = parked_[line];
+  parked.splice(at_front ? parked.begin() : parked.end(), ring_, destination.place);
 }
 
 void Scheduler::Core::Unpark(Destination& destination) {
@@ -244,7 +272,7 @@ bool Scheduler::Core::FreeRingSlot(const Destination* asking) {
   const auto is_shorter = [](const auto& one, const auto& other) {
     return one.second.size() < other.second.size();
   };
-  const auto line = from_served_only ? parked_.find(asking->route().next_hop->key)
+  const auto line = from_served_only ? parked_.find(*FullHop(asking->route(), waits_for_))
                                      : std::max_element(parked_.begin(), parked_.end(), is_shorter);
   Destination* found = find_in(ring_.begin(), ring_.end());
   if (found == nullptr && line != parked_.end()) {
@@ -416,9 +444,11 @@ bool Scheduler::Core::OnAttemptEnded(const AttemptEnded& ended) {
   Destination* const destination = Find(attempt.destination);
   // The unit was due before the attempt began, so only a full sweep would find it. Rescheduling is
   // too frequent for that.
-  const bool is_served = attempt.rescheduled && leading_ && destination != nullptr &&
+  const bool is_due =
+      ended.kind == AttemptEnded::Kind::kNotSent || ended.kind == AttemptEnded::Kind::kTooMany;
+  const bool is_served = is_due && attempt.rescheduled && leading_ && destination != nullptr &&
                          (destination->active || Activate(attempt.destination, false));
-  if (ended.kind == AttemptEnded::Kind::kNotSent && !is_served) sweep_all_ = absl::InfinitePast();
+  if (is_due && !is_served) sweep_all_ = absl::InfinitePast();
   if (attempt.ready) PutBack(attempt.ready->first, attempt.ready->second);
   if (destination == nullptr) return true;
   destination->OnEnd();
@@ -556,6 +586,10 @@ bool Scheduler::Core::SweepRow(const std::string& key, const std::string& name, 
   if (!sweep_first_) sweep_first_ = key;
   if (destination->active) {
     ++swept_active_;
+    if (destination->waits_for_permit && now >= destination->next_expiry_check &&
+        (by_originator_ || !ThrottlingOf(destination->route()).empty())) {
+      GrantExpired(*destination, now, reader, grants);
+    }
     return true;
   }
   // All its due mail was in flight at the last check.
@@ -565,7 +599,7 @@ bool Scheduler::Core::SweepRow(const std::string& key, const std::string& name, 
   const bool passed_over = IsBehindFullHop(*destination);
   if (passed_over) {
     ++passed_over_;
-    passed_hops_.insert(destination->route().next_hop->key);
+    passed_hops_.insert(*FullHop(destination->route(), waits_for_));
     if (passed_from_.empty()) passed_from_ = key;
   }
   Settle(*destination);

@@ -1,7 +1,7 @@
 // queue/schedule/scheduler_core.h
 // The implementation of Scheduler for one subqueue: scheduler_core.cc tracks which destinations
-// have work (leadership, events, the index of due destinations), and scheduler_turns.cc gives each
-// its turn.
+// have work (leadership, events, the index of due destinations), scheduler_turns.cc gives each
+// its turn, and scheduler_deadlines.cc finds mail that cannot wait for it.
 // Threads: as Scheduler.
 #pragma once
 
@@ -59,6 +59,7 @@ class Scheduler::Core {
   void OnConnectionFree(const AttemptEnded& ended);
   std::optional<uint32_t> TakeNextHop(const UnitKey& key, uint64_t attempt_id,
                                       const NextHopLimits& place);
+  bool EnterReceiver(const UnitKey& key, uint64_t attempt_id, const std::string& id);
   // Returns at most `room` grants.
   std::vector<Grant> Tick(absl::Time now, const TablesReader& reader, bool sweep, size_t room);
   void OnPauses();
@@ -84,6 +85,8 @@ class Scheduler::Core {
     // Permits that are not yet released.
     std::optional<uint32_t> slot;
     std::optional<std::pair<LimitKey, uint32_t>> next_hop;
+    std::shared_ptr<const ReceiverRoute> receiver;
+    bool has_reservation = false;  // At that receiver.
     bool rescheduled = false;  // It is to end unsent, and be granted again for an open connection.
     bool has_stream_message = false;  // It counts for the rate of its stream.
     bool has_others = false;  // The mail has hosts other than the next hop: see BackoffBounds.
@@ -122,16 +125,17 @@ class Scheduler::Core {
   // Gives the destination a slot in the ring. If the ring is full and `may_take` is set, another
   // destination may have to yield its slot.
   bool Activate(const std::string& name, bool may_take);
-  // Whether the destination's next hop currently has no permit for this group.
+  // The route's receiver or next hop, if it is in `full`; otherwise nullptr.
+  static const LimitKey* FullHop(const Route& route, const std::map<LimitKey, uint32_t>& full);
+  // Whether one of them currently has no permit for this group.
   bool IsBehindFullHop(const Destination& destination) const {
-    const std::optional<NextHopLimits>& next_hop = destination.route().next_hop;
-    return next_hop && waits_for_.contains(next_hop->key);
+    return FullHop(destination.route(), waits_for_) != nullptr;
   }
   // Frees the ring slot of a destination that has had its turn or, unless `asking` (which may be
   // null) waits for a full next hop, of one that cannot proceed.
   bool FreeRingSlot(const Destination* asking);
   // Moves an active destination from the ring to the line of its next hop, or back.
-  void Park(Destination& destination, bool at_front);
+  void Park(Destination& destination, const LimitKey& line, bool at_front);
   void Unpark(Destination& destination);
   template <typename Visit>
   void ForEachActive(const Visit& visit) const {
@@ -174,9 +178,16 @@ class Scheduler::Core {
 
   void GrantExpired(Destination& destination, absl::Time now, const TablesReader& reader,
                     std::vector<Grant>* grants);
-  std::optional<std::string> WhyGivenUp(const Destination& destination, const UnitKey& unit,
-                                        int64_t expires_us, absl::Time now,
-                                        const TablesReader& reader) const;
+  struct Deadline {
+    absl::Time time = absl::InfiniteFuture();
+    std::string why;
+    bool is_throttled = false;
+  };
+  // When the unit fails without an attempt, if its route stays blocked.
+  Deadline DeadlineOf(const Destination& destination, const ReadyUnit& unit, int64_t expires_us,
+                      absl::Time now, const TablesReader& reader) const;
+  // The reply of a receiver that is throttling the route's mail, or "".
+  std::string ThrottlingOf(const Route& route) const;
   void Refill(Destination& destination, const std::optional<ReadyUnit>& from, absl::Time now,
               const TablesReader& reader);
   // The number of units that one read puts into a window: an equal share of the bound.
@@ -190,16 +201,15 @@ class Scheduler::Core {
   Lane* FindWork(Destination& destination, absl::Time now, const TablesReader& reader);
   Turn TakeTurn(Destination& destination, absl::Time now, const TablesReader& reader,
                 std::vector<Grant>* grants);
+  // Takes the permits and grants the lane's first unit, or returns the limit that lacks one.
+  const LimitKey* TryGrant(Destination& destination, Lane& lane, std::vector<Grant>* grants);
   // Records a refused permit. False: the destination's other lanes may still proceed.
-  bool WaitAt(Destination& destination, Lane& lane, const PermitsTaken& refused);
+  bool WaitAt(Destination& destination, Lane& lane, const LimitKey& lacking);
   void GrantInTurn(absl::Time now, const TablesReader& reader, std::vector<Grant>* grants);
   // Serves the line of each next hop until that has no permit left.
   void GrantToParked(absl::Time now, const TablesReader& reader, std::vector<Grant>* grants);
-  // Whether the destination's next hop has refused a permit in this round.
-  bool LacksNextHop(const Destination& destination) const {
-    const std::optional<NextHopLimits>& next_hop = destination.route().next_hop;
-    return next_hop && lacking_.contains(next_hop->key);
-  }
+  // The first of the line, unless one just behind it can use a connection that has become free.
+  Destination& NextInLine(const std::list<Destination*>& line) const;
   bool MayGoOn(const std::vector<Grant>& grants) const {
     return HasRoomFor(grants) && !stream_is_short_;
   }

@@ -66,6 +66,7 @@ void Scheduler::Cores::OnFollower() {
 void Scheduler::Cores::OnPolicy() {
   // A destination that was unreachable by the old route may be reachable by the new one.
   permits_.WakeUpAll();
+  permits_.receivers().OnPolicy();
   ForEach([](Core& core) { core.OnPauses(); });
 }
 

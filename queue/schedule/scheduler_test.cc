@@ -411,28 +411,5 @@ TEST(BackoffTest, NoneIsLongerThanTheLongestWait) {
   EXPECT_EQ(delivered, 2u);
 }
 
-TEST(BackoffTest, AHostWithTooMuchOfOursGetsLess) {
-  Bench bench({}, false, {.concurrency_initial = 20});
-  bench.Queue(1, 400, "one.test");
-  std::vector<size_t> rounds;
-  for (double at = 0; at < 60; at += 0.05) {
-    const std::vector<Grant> grants = bench.Tick(at);
-    if (!grants.empty()) rounds.push_back(grants.size());
-    for (const Grant& grant : grants) {
-      bench.End(grant, at + 0.01, AttemptEnded::Kind::kTooMany, "421 4.7.28 slow down");
-    }
-  }
-  EXPECT_EQ(rounds, (std::vector<size_t>{20, 10, 5, 2}));
-  // It is served again, and gets more slowly.
-  size_t most = 0;
-  for (double at = 100; at < 130; at += 0.05) {
-    const std::vector<Grant> grants = bench.Tick(at);
-    most = std::max(most, grants.size());
-    for (const Grant& grant : grants) bench.End(grant, at + 0.01, AttemptEnded::Kind::kAnswered);
-  }
-  EXPECT_GE(most, 2u);
-  EXPECT_LE(most, 5u);
-}
-
 }  // namespace
 }  // namespace holdfast::queue

@@ -11,12 +11,9 @@
 namespace holdfast::queue {
 namespace {
 
-// Rows scanned for expired units at a destination in backoff.
-constexpr size_t kExpiredRowsPerLook = 50;
-constexpr absl::Duration kExpiredLookAgain = absl::Minutes(1);
-constexpr int kExpiryChecksPerTick = 50;
-// The lower limit that applies when the message of each row has to be read.
-constexpr int kExpiryChecksByOriginatorPerTick = 5;
+// How far a line is searched for mail that can use a free connection, and how often its head waits.
+constexpr size_t kLineSearchMax = 4;
+constexpr uint32_t kOvertakenMax = 8;
 // A window kept full by events alone would hide retries that came due in the tables.
 constexpr absl::Duration kRefillAtLeast = absl::Seconds(5);
 // Messages read per tick to find their sender and user. Those that their lane cannot take, while
@@ -51,59 +48,6 @@ KeyRange Scheduler::Core::DueRange(const std::string& name, absl::Time now,
   // it.
   return ReadyRange(subqueue_, name, ReadWakeUs(reader, subqueue_, name),
                     absl::ToUnixMicros(now) + 1);
-}
-
-// Why the unit fails without an attempt, if it does: its route is blocked, and it has expired.
-std::optional<std::string> Scheduler::Core::WhyGivenUp(const Destination& destination,
-                                                       const UnitKey& unit, int64_t expires_us,
-                                                       absl::Time now,
-                                                       const TablesReader& reader) const {
-  Route own;
-  if (by_originator_) {
-    const Originator originator = OriginatorOf(unit, reader);
-    own = RouteOf(destination.name(), &originator);
-  }
-  const Route& route = by_originator_ ? own : destination.route();
-  if (by_originator_ && BeginOf(destination, route, now) <= now) return std::nullopt;
-  const absl::Time expires =
-      route.limits.expiry ? After(route.limits.paused, unit.queue_id.time(), *route.limits.expiry)
-                          : absl::FromUnixMicros(expires_us);
-  if (now < expires) return std::nullopt;
-  std::string why = BackoffReason(destination.key(), route, permits_);
-  return why.empty() ? "the destination does not answer" : why;
-}
-
-void Scheduler::Core::GrantExpired(Destination& destination, absl::Time now,
-                                   const TablesReader& reader, std::vector<Grant>* grants) {
-  if (now < destination.next_expiry_check || !HasRoomFor(*grants)) return;
-  const int checks_max = by_originator_ ? kExpiryChecksByOriginatorPerTick : kExpiryChecksPerTick;
-  if (++expiry_checks_ > checks_max) return;
-  std::vector<std::pair<ReadyUnit, int64_t>> due;
-  const KeyRange range = DueRange(destination.name(), now, reader);
-  reader.Scan(range.from, range.to, kExpiredRowsPerLook,
-              [&](std::string_view key, std::string_view value) {
-                std::optional<ListKey> list_key = DecodeListKey(key);
-                std::optional<int64_t> expires = DecodeListValue(value);
-                if (list_key && expires && !in_flight_.contains(list_key->unit) &&
-                    !destination.Contains(list_key->unit)) {
-                  due.emplace_back(ReadyUnit{list_key->due_us, list_key->unit}, *expires);
-                }
-                return true;
-              });
-  std::vector<std::pair<ReadyUnit, std::string>> expired;
-  for (const auto& [unit, expires_us] : due) {
-    std::optional<std::string> why = WhyGivenUp(destination, unit.key, expires_us, now, reader);
-    if (why) expired.emplace_back(unit, *std::move(why));
-  }
-  destination.next_expiry_check = expired.empty() ? now + kExpiredLookAgain : now;
-  for (auto& [unit, why] : expired) {
-    if (!HasRoomFor(*grants)) return;
-    StopRemembering(destination);
-    Grant grant = MakeGrant(destination, unit, destination.route(), {});
-    destination.CountInFlight();
-    grant.failed_already = std::move(why);
-    grants->push_back(std::move(grant));
-  }
 }
 
 // Shrinks the other windows to equal shares, when together they have used up the bound.
@@ -206,8 +150,7 @@ std::optional<ReadyUnit> Scheduler::Core::HungryFrom(Destination& destination,
   std::optional<ReadyUnit> from;
   for (auto& [name, lane] : destination.lanes()) {
     if (!lane.passed || !lane.window.empty()) continue;
-    const std::optional<NextHopLimits>& next_hop = destination.RouteOf(lane).next_hop;
-    const bool is_full = next_hop && lacking_.contains(next_hop->key);
+    const bool is_full = FullHop(destination.RouteOf(lane), lacking_) != nullptr;
     if (is_full || lane.waits_in == round_ || IsClosed(destination, lane, now)) continue;
     from = from ? std::min(*from, *lane.passed) : lane.passed;
   }
@@ -225,10 +168,9 @@ Lane* Scheduler::Core::NextLane(Destination& destination, absl::Time now) {
       window_units_ -= destination.Trim(lane, 0);
       continue;
     }
-    const std::optional<NextHopLimits>& next_hop = lane.route.next_hop;
-    const auto full = next_hop ? lacking_.find(next_hop->key) : lacking_.end();
-    if (full == lacking_.end()) return &lane;
-    full->second += std::max(destination.WantsMore(lane.window.size()), 1u);
+    const LimitKey* const full = FullHop(lane.route, lacking_);
+    if (full == nullptr) return &lane;
+    lacking_[*full] += std::max(destination.WantsMore(lane.window.size()), 1u);
     lane.waits = true;
     lane.waits_in = round_;
   }
@@ -335,14 +277,39 @@ Lane* Scheduler::Core::FindWork(Destination& destination, absl::Time now,
   return destination.window_units() > 0 ? &destination.unsorted() : nullptr;
 }
 
-bool Scheduler::Core::WaitAt(Destination& destination, Lane& lane, const PermitsTaken& refused) {
+const LimitKey* Scheduler::Core::TryGrant(Destination& destination, Lane& lane,
+                                          std::vector<Grant>* grants) {
+  const Route& route = destination.RouteOf(lane);
+  const PermitWant of_stream{stream_key_, stream_limits_};
+  const bool has_rate = stream_limits_.rate_messages > 0;
+  if (has_rate && !permits_.MayTakeMessage(asker_, of_stream)) return &stream_key_;
+  if (route.receiver != nullptr && !permits_.MayReserve(asker_, *route.receiver, subqueue_.bulk)) {
+    return &route.receiver->key;
+  }
+  const PermitsTaken taken = TakePermits(destination, lane);
+  if (!taken) return taken.lacking == 0 ? &destination.key() : &route.next_hop->key;
+  if (has_rate) permits_.TakeMessage(asker_, of_stream);
+  if (route.receiver != nullptr) permits_.Reserve(asker_, *route.receiver, subqueue_.bulk);
+  const ReadyUnit unit = destination.TakeFirst(lane);
+  --window_units_;
+  lane.waits = false;
+  destination.served = lane.name;
+  grants->push_back(MakeGrant(destination, unit, route, taken));
+  InFlight& attempt = in_flight_.at(unit.key);
+  attempt.has_stream_message = has_rate;
+  attempt.receiver = route.receiver;
+  attempt.has_reservation = route.receiver != nullptr;
+  destination.OnGrant();
+  return nullptr;
+}
+
+bool Scheduler::Core::WaitAt(Destination& destination, Lane& lane, const LimitKey& lacking) {
   destination.waits_for_permit = true;
-  if (refused.lacking == 0) {
+  if (lacking == destination.key()) {
     lacking_[destination.key()] += destination.WantsMore();
     return true;
   }
-  const LimitKey& next_hop = destination.RouteOf(lane).next_hop->key;
-  lacking_[next_hop] += destination.WantsMore(lane.window.size());
+  lacking_[lacking] += destination.WantsMore(lane.window.size());
   lane.waits = true;
   lane.waits_in = round_;
   return !by_originator_;
@@ -352,9 +319,8 @@ Scheduler::Core::Turn Scheduler::Core::TakeTurn(Destination& destination, absl::
                                                 const TablesReader& reader,
                                                 std::vector<Grant>* grants) {
   // Destinations behind the same next hop share one permit request.
-  const std::optional<NextHopLimits>& next_hop = destination.route().next_hop;
-  const auto full = next_hop ? lacking_.find(next_hop->key) : lacking_.end();
-  const bool is_behind = full != lacking_.end();
+  const LimitKey* const full = FullHop(destination.route(), lacking_);
+  const bool is_behind = full != nullptr;
   // A whole ring may wait for one next hop, so those destinations skip the lookups of backoffs.
   const absl::Time begin = is_behind ? now : BeginOf(destination, destination.route(), now);
   if (begin > now) {
@@ -363,33 +329,23 @@ Scheduler::Core::Turn Scheduler::Core::TakeTurn(Destination& destination, absl::
     return Turn::kGone;
   }
   destination.waits_for_permit = is_behind;
-  if (is_behind) full->second += std::max(destination.WantsMore(), 1u);
+  if (is_behind) lacking_[*full] += std::max(destination.WantsMore(), 1u);
   if (now - destination.refilled >= kRefillAtLeast) destination.ReadAgain();
   while (!is_behind && destination.HasRoom()) {
     Lane* const lane = FindWork(destination, now, reader);
     if (lane == nullptr) break;
-    const PermitWant of_stream{stream_key_, stream_limits_};
-    const bool has_rate = stream_limits_.rate_messages > 0;
-    if (has_rate && !permits_.MayTakeMessage(asker_, of_stream)) {
+    const LimitKey* const lacking = TryGrant(destination, *lane, grants);
+    if (lacking == &stream_key_) {
       lacking_[stream_key_] = 1;
       stream_is_short_ = true;
       return Turn::kIdle;
     }
-    const PermitsTaken taken = TakePermits(destination, *lane);
-    if (taken) {
-      if (has_rate) permits_.TakeMessage(asker_, of_stream);
-      const ReadyUnit unit = destination.TakeFirst(*lane);
-      --window_units_;
-      lane->waits = false;
-      destination.served = lane->name;
-      grants->push_back(MakeGrant(destination, unit, destination.RouteOf(*lane), taken));
-      in_flight_.at(unit.key).has_stream_message = has_rate;
-      destination.OnGrant();
+    if (lacking == nullptr) {
       // Its next turn may be seconds away, and others wait for its slot.
       if (IsCrowded() && HasNoUnits(destination)) Deactivate(destination);
       return Turn::kGranted;
     }
-    if (WaitAt(destination, *lane, taken)) break;
+    if (WaitAt(destination, *lane, *lacking)) break;
   }
   if (by_originator_) {
     NoteClosed(destination, now);
@@ -402,6 +358,16 @@ Scheduler::Core::Turn Scheduler::Core::TakeTurn(Destination& destination, absl::
   return Turn::kIdle;
 }
 
+Destination& Scheduler::Core::NextInLine(const std::list<Destination*>& line) const {
+  if (line.size() == 1 || line.front()->overtaken >= kOvertakenMax) return *line.front();
+  auto one = line.begin();
+  for (size_t seen = 0; seen < kLineSearchMax && one != line.end(); ++seen, ++one) {
+    const std::optional<NextHopLimits>& next_hop = (*one)->route().next_hop;
+    if (next_hop && permits_.HasIdleConnection(*next_hop)) return **one;
+  }
+  return *line.front();
+}
+
 void Scheduler::Core::GrantToParked(absl::Time now, const TablesReader& reader,
                                     std::vector<Grant>* grants) {
   // A different line comes first in each round, in case there is not room for all.
@@ -411,12 +377,21 @@ void Scheduler::Core::GrantToParked(absl::Time now, const TablesReader& reader,
   for (size_t i = 0; i < lines.size(); ++i) {
     const auto& [next_hop, length] = lines[(round_ + i) % lines.size()];
     for (size_t left = length; left > 0 && MayGoOn(*grants); --left) {
-      Destination& destination = *parked_.at(next_hop).front();
+      Destination& head = *parked_.at(next_hop).front();
+      Destination& destination = NextInLine(parked_.at(next_hop));
+      const bool overtakes = &destination != &head;
       Unpark(destination);
-      if (TakeTurn(destination, now, reader, grants) != Turn::kIdle) continue;
-      if (!LacksNextHop(destination)) continue;
-      Park(destination, /*at_front=*/true);
-      lacking_[next_hop] += static_cast<uint32_t>(left - 1);
+      const Turn turn = TakeTurn(destination, now, reader, grants);
+      if (turn == Turn::kGranted && overtakes) ++head.overtaken;
+      if (turn != Turn::kIdle) continue;
+      const LimitKey* const full = FullHop(destination.route(), lacking_);
+      if (full == nullptr) continue;
+      // A receiver's other hosts may have permits. A host's other domains have the same receiver.
+      if (!lacking_.contains(next_hop) && next_hop.is_receiver()) continue;
+      Park(destination, next_hop, /*at_front=*/true);
+      std::list<Destination*>& line = parked_.at(next_hop);
+      line.splice(line.begin(), line, head.place);
+      lacking_[*full] += static_cast<uint32_t>(left - 1);
       break;
     }
   }
@@ -437,8 +412,8 @@ void Scheduler::Core::GrantInTurn(absl::Time now, const TablesReader& reader,
     if (turn != Turn::kIdle) continue;
     if (stream_is_short_) {
       ring_.splice(ring_.begin(), ring_, destination.place);  // It has not had its turn.
-    } else if (LacksNextHop(destination)) {
-      Park(destination, /*at_front=*/false);
+    } else if (const LimitKey* const full = FullHop(destination.route(), lacking_)) {
+      Park(destination, *full, /*at_front=*/false);
     } else {
       ++idle;
     }

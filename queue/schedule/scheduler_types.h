@@ -31,6 +31,11 @@ struct DestinationLimits {
   std::optional<absl::Duration> expiry;
   // Of a destination's mail: when none of it may begin. nullptr: that was never so.
   std::shared_ptr<const PausedTimes> paused;
+  // When its sender is told of a delay. Zero: never.
+  absl::Duration delay_notice_after = {};
+  // `concurrency_max` is not shared among nodes: it is the sum of the default ceilings of the source
+  // addresses (Receiver::connections_max).
+  bool per_address = false;
 };
 
 // Where a destination's mail goes next, as far as that is known before an attempt.
@@ -85,7 +90,9 @@ struct Grant {
   bool behind = false;  // It begins when the attempt that is under way in its slot ends.
   // Not empty: the destination rests, and the unit is past its expiry. Do not connect: record the
   // attempt as failed with this text, which is why the destination rests; then report kNotSent.
+  // The same for throttled mail that is past its expiry or the time of its delay DSN.
   std::string failed_already;
+  bool is_throttled = false;
 };
 
 // What became of a grant, as far as the destination is concerned.

@@ -251,6 +251,7 @@ void ApplyStep::CloseAttempt(const command::AttemptOutcome& outcome, OutcomeKind
   unit->clear_intent();
   if (outcome.in_doubt()) unit->set_in_doubt_count(unit->in_doubt_count() + 1);
   if (Counts(outcome)) unit->set_attempts(unit->attempts() + 1);
+  if (Counts(outcome) && outcome.is_extra()) unit->set_extra_attempts(unit->extra_attempts() + 1);
   if (WasBegun(outcome) || StateVersion() < 2) {
     unit->set_last_started_us(outcome.started_us());
     unit->set_last_ended_us(outcome.ended_us());

@@ -30,11 +30,21 @@ struct ConnectionPool::State : std::enable_shared_from_this<ConnectionPool::Stat
     TimerClock::time_point until;
   };
 
+  using Waiters = std::vector<std::shared_ptr<void>>;
+
   State(asio::any_io_executor on, const ConnectionPoolOptions& with)
       : options(with), executor(std::move(on)), timer(executor) {}
 
   void End(std::unique_ptr<Connection> connection, std::shared_ptr<void> done = nullptr) {
     asio::co_spawn(executor, EndPolitely(std::move(connection), std::move(done)), asio::detached);
+  }
+
+  void EndOf(const std::string& source, std::unique_ptr<Connection> connection,
+             std::shared_ptr<void> done = nullptr) {
+    std::erase_if(closing, [](const auto& one) { return one.second.expired(); });
+    const auto waiters = std::make_shared<Waiters>(1, std::move(done));
+    closing.emplace_back(source, waiters);
+    End(std::move(connection), waiters);
   }
 
   // The front is the longest idle, so one timer for it serves all.
@@ -61,7 +71,8 @@ struct ConnectionPool::State : std::enable_shared_from_this<ConnectionPool::Stat
   const asio::any_io_executor executor;
   Timer timer;
   bool armed = false;
-  std::list<Idle> idle;  // In the order of coming.
+  std::list<Idle> idle;                                                 // In the order of coming.
+  std::vector<std::pair<std::string, std::weak_ptr<Waiters>>> closing;  // With their sources.
 };
 
 ConnectionPool::ConnectionPool(asio::any_io_executor executor, const ConnectionPoolOptions& options)
@@ -84,7 +95,7 @@ std::unique_ptr<Connection> ConnectionPool::Take(const ConnectionKey& key) {
 
 void ConnectionPool::Give(const ConnectionKey& key, std::unique_ptr<Connection> connection) {
   if (!connection->reusable() || !connection->quiet() || state_->options.idle_max == 0) {
-    state_->End(std::move(connection));
+    state_->EndOf(key.source, std::move(connection));
     return;
   }
   if (state_->idle.size() >= state_->options.idle_max) {
@@ -101,12 +112,16 @@ void ConnectionPool::End(const std::string& source, std::function<void()> done) 
   std::shared_ptr<void> all_closed(nullptr, [done = std::move(done)](void*) {
     if (done) done();
   });
+  for (const auto& [its_source, weak] : state_->closing) {
+    if (its_source != source) continue;
+    if (const auto waiters = weak.lock()) waiters->push_back(all_closed);
+  }
   for (auto idle = state_->idle.begin(); idle != state_->idle.end();) {
     if (idle->key.source != source) {
       ++idle;
       continue;
     }
-    state_->End(std::move(idle->connection), all_closed);
+    state_->EndOf(source, std::move(idle->connection), all_closed);
     idle = state_->idle.erase(idle);
   }
 }

@@ -52,7 +52,8 @@ class ConnectionPool {
   std::unique_ptr<Connection> Take(const ConnectionKey& key);
   // Keeps `connection` if it is reusable, else ends it.
   void Give(const ConnectionKey& key, std::unique_ptr<Connection> connection);
-  // Ends those of this source, with QUIT; `done` follows when the last is closed.
+  // Ends those of this source, with QUIT; `done` follows when the last is closed, including those
+  // that an earlier End() or Give() has ended.
   void End(const std::string& source, std::function<void()> done = nullptr);
   // Ends all of them, with QUIT. For a drain.
   void Clear();

@@ -293,6 +293,14 @@ RoutePlan MxPlan::Finish() {
     return std::tie(a.preference, a.host, a.endpoint) < std::tie(b.preference, b.host, b.endpoint);
   });
   if (site != hops_.end()) plan.site = *site;
+  const auto insert = [](auto& sorted, const auto& value) {
+    const auto place = std::lower_bound(sorted.begin(), sorted.end(), value);
+    if (place == sorted.end() || *place != value) sorted.insert(place, value);
+  };
+  for (const NextHop& hop : hops_) {
+    insert(plan.hosts, hop.host);
+    insert(plan.addresses, hop.endpoint.address);
+  }
   if (hops_.size() > options_.addresses_max) hops_.resize(options_.addresses_max);
   plan.hops = std::move(hops_);
   plan.mx_secure = mx_secure_;

@@ -76,6 +76,9 @@ struct RoutePlan {
   bool mx_secure = false;               // The MX records were validated by DNSSEC.
   // Hosts were left out because their lookup failed: when all hops fail too, it is temporary.
   bool incomplete = false;
+  // All that were found, sorted and without repeats, also beyond the limit of `hops`.
+  std::vector<std::string> hosts = {};
+  std::vector<IpAddress> addresses = {};
 };
 
 }  // namespace holdfast::smtp

@@ -65,6 +65,15 @@ class DotWitness {
                                 absl::Time now) = 0;
 };
 
+// An attempt's place in the adaptive limit of its receiver. Written in the apply context, before the
+// attempt connects and after it has ended.
+struct ReceiverUse {
+  queue::Receiver receiver;
+  std::optional<queue::ReceiverLease> lease;  // Absent while the hosts are unknown.
+  bool is_returned = false;
+  std::optional<queue::ThrottleVerdict> verdict;
+};
+
 // One unit (the recipients of one message at one destination) to be attempted once.
 struct AttemptTask {
   GroupId group;
@@ -75,6 +84,7 @@ struct AttemptTask {
   uint64_t leadership = 0;  // Of the group's duties, in which it was granted.
   std::string destination;
   uint32_t attempts_before = 0;
+  uint32_t extra_attempts = 0;      // Those of them that used no retry step.
   std::string last_rule;            // The outcome rule that has deferred its first recipient.
   bool tests_first_hop = false;     // Although its route's fallback is in use.
   std::set<std::string> providers;  // Those of its recipients; see command::Recipient.
@@ -101,6 +111,14 @@ struct AttemptTask {
   std::shared_ptr<EarlyIntent> early_intent;
   std::shared_ptr<DotWitness> witness;     // May be null.
   std::shared_ptr<RecentOutcomes> recent;  // Null: no host is avoided (avoided_hosts.h).
+  std::shared_ptr<ReceiverUse> receiver;   // Null: no adaptive limit applies.
+
+  const queue::ReceiverLease* lease() const {
+    return receiver && receiver->lease ? &*receiver->lease : nullptr;
+  }
+  const queue::ThrottleVerdict* throttling() const {
+    return receiver && receiver->verdict ? &*receiver->verdict : nullptr;
+  }
 };
 
 struct AttemptHost {
@@ -155,6 +173,9 @@ struct AttemptReport {
   bool begun = true;
   // What stays open is due again after this, not by the retry rule (reply_rules.h). Zero: by that.
   absl::Duration wait;
+  bool is_extra = false;     // It uses no step of the retry schedule.
+  bool keeps_place = false;  // What stays open keeps its due time, whatever `wait` says.
+  queue::ReceiverFeedback feedback;
   // The recipients do not expire with this attempt, whatever their age.
   bool postpones_expiry = false;
   // Nothing was sent: these are the replies of the last attempt, whose refusals are now final.

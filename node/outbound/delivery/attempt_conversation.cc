@@ -3,6 +3,7 @@
 #include <fmt/compile.h>
 
 #include <algorithm>
+#include <atomic>
 #include <functional>
 #include <utility>
 
@@ -19,6 +20,7 @@
 #include "node/outbound/pools/source.h"
 #include "node/outbound/suppression/recipient_tokens.h"
 #include "smtp/dns/mx_lookup.h"
+#include "smtp/stream/timer.h"
 
 namespace holdfast::node {
 namespace {
@@ -150,6 +152,7 @@ AttemptReport AttemptConversation::ReportNow() {
     report.not_sent = true;
     if (report.not_sent_reason.empty()) report.not_sent_reason = std::string(kAttemptsStopped);
   }
+  report.feedback = receiver_.Feedback(report.outcomes);
   report.broken_at = BrokenAt(report);
   report.ended = runner_.clock_.Now();
   return report;
@@ -212,12 +215,15 @@ boost::asio::awaitable<AttemptReport> AttemptConversation::Run() {
     }
     co_await SendOnce();
     if (!host_failover_.Due().empty()) continue;
-    if (!host_failover_.WantsNextHost(runner_.clock_.Now())) break;
+    if (!WantsNextHost()) break;
     co_await LeaveHost();
   }
   if (connection_ != nullptr) {
     const bool exclusive = sts_enforcement_.IsReplacedByDane(connection_->demand());
-    connections_.Give(std::move(connection_), exclusive);
+    if (connections_.Give(std::move(connection_), exclusive)) receiver_.OnLeftOpen();
+  }
+  if (receiver_.bypassed() && route_.kind == NextHopKind::kMx) {
+    runner_.unresponsive_.OnBusy(SourceName(), *receiver_.bypassed(), runner_.clock_.SinceBoot());
   }
   co_return ReportNow();
 }
@@ -268,11 +274,39 @@ boost::asio::awaitable<bool> AttemptConversation::PlanHosts(const smtp::Route& r
     hops_ = std::move(plan.hops);
     connections_.SetIdentity(Identity());
     const bool has_hosts = KeepHostsOfSourceFamily();
-    PutAvoidedHostsLast(*task_, runner_.clock_, &hops_);
+    OrderHosts();
+    const queue::ReceiverLease* const lease = task_->lease();
+    if (lease != nullptr && lease->close_first) co_await CloseOtherConnection(*lease->close_first);
     co_return has_hosts;
   }
   WaitForNextHop(entered);
   co_return false;
+}
+
+void AttemptConversation::OrderHosts() {
+  // A probe ends at the first refusal, so the hosts take turns.
+  const uint32_t probe = task_->lease() ? task_->lease()->probe : 0;
+  if (probe > 1 && !hops_.empty() && route_.kind == NextHopKind::kMx) {
+    std::ranges::rotate(hops_, hops_.begin() + static_cast<ptrdiff_t>((probe - 1) % hops_.size()));
+  }
+  PutAvoidedHostsLast(*task_, runner_.clock_, &hops_);
+  runner_.unresponsive_.PutLast(SourceName(), runner_.clock_.SinceBoot(), &hops_);
+}
+
+boost::asio::awaitable<void> AttemptConversation::CloseOtherConnection(queue::SlotName slot) {
+  // It polls, because the callback may come while the io contexts are being destroyed.
+  const auto closed = std::make_shared<std::atomic<bool>>(false);
+  runner_.CloseSlot(slot.place, slot.number, [closed] { *closed = true; });
+  smtp::Timer timer(place_.executor);
+  for (int step = 1; step <= 45 && !*closed && !aborted_; ++step) {
+    timer.expires_after(std::chrono::milliseconds(step));
+    co_await timer.async_wait(boost::asio::use_awaitable);
+  }
+}
+
+bool AttemptConversation::WantsNextHost() {
+  incomplete_ |= receiver_.stops();
+  return !receiver_.stops() && host_failover_.WantsNextHost(runner_.clock_.Now());
 }
 
 void AttemptConversation::WaitForNextHop(const absl::Status& why) {
@@ -293,6 +327,7 @@ const smtp::NextHop* AttemptConversation::NextUnasked() const {
 
 std::string AttemptConversation::Identity() const {
   std::string identity = IdentityOf(route_);
+  if (task_->receiver && !task_->lease()) identity += " to an unknown receiver";
   if (task_->source == nullptr) return identity;
   identity += task_->source->Identity();
   // Several nodes can have the same address and host name.
@@ -357,7 +392,7 @@ boost::asio::awaitable<bool> AttemptConversation::FindConnection() {
     if (const auto route = RouteOf(route_, task_->destination))
       smtp::NoteNotReached(place_.resolver, *route);
     asked_.insert(hop.endpoint);
-    if (aborted_ || !host_failover_.WantsNextHost(runner_.clock_.Now())) co_return false;
+    if (aborted_ || !WantsNextHost()) co_return false;
     GoOnToNextHost();
   }
   co_return false;
@@ -417,19 +452,11 @@ boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& h
   EndLogin(pass, opened);
   if (report_.not_sent) co_return false;
   if (opened.connection == nullptr) {
-    const smtp::HopFailure& failure = opened.failures.back();
-    if (!aborted_ && (failure.failure.retry_without_tls || failure.failure.retry_with_helo)) {
-      troubles.OnHandshakeFailure(hop.endpoint, runner_.clock_.Now());
-    }
-    if (transcript_ != nullptr && !failure.failure.answer.from_remote) {
-      transcript_->Add(smtp::Transcript::Kind::kNote, failure.failure.answer.ToString());
-    }
-    NoteHost(failure.remote);
-    sts_enforcement_.OnNoSession(failure.failure);
-    host_failover_.OnNoSession(RemoteText(failure.remote), failure.failure);
+    OnNoSession(hop, opened.failures.back());
     co_return false;
   }
   connection_ = std::move(opened.connection);
+  runner_.unresponsive_.OnSession(SourceName(), hop.endpoint, runner_.clock_.SinceBoot());
   sts_enforcement_.OnSession(connection_->remote());
   const smtp::SessionLacks lacks = connection_->lacks();
   if (lacks.any()) {
@@ -443,6 +470,22 @@ boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& h
     troubles.OnHealthy(hop.endpoint);
   }
   co_return true;
+}
+
+void AttemptConversation::OnNoSession(const smtp::NextHop& hop, const smtp::HopFailure& failure) {
+  if (!aborted_ && (failure.failure.retry_without_tls || failure.failure.retry_with_helo)) {
+    runner_.troubles_.OnHandshakeFailure(hop.endpoint, runner_.clock_.Now());
+  }
+  if (transcript_ != nullptr && !failure.failure.answer.from_remote) {
+    transcript_->Add(smtp::Transcript::Kind::kNote, failure.failure.answer.ToString());
+  }
+  NoteHost(failure.remote);
+  sts_enforcement_.OnNoSession(failure.failure);
+  host_failover_.OnNoSession(RemoteText(failure.remote), failure.failure);
+  receiver_.OnNoSession(hop.endpoint, failure.failure);
+  if (aborted_ || !IsTimeout(failure.failure)) return;
+  runner_.unresponsive_.OnTimeout(SourceName(), hop.endpoint, runner_.clock_.SinceBoot());
+  runner_.unresponsive_.PutLast(SourceName(), runner_.clock_.SinceBoot(), &hops_);
 }
 
 void AttemptConversation::NoteHost(const smtp::RemoteFacts& remote) {
@@ -540,6 +583,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
     TakeOwnFailure(result.own_failure, stored);
   }
   report_.wait = std::max(report_.wait, ApplyReplyRules(ReplyContextFor(*task_), &result));
+  receiver_.OnTransaction(static_cast<uint32_t>(connection_->messages()), &result);
   AttributeQuotedSenders(*task_, positions, &result);
   DistrustAvoidedHost(*task_, runner_.clock_, &result, &report_);
   const std::string remote = RemoteText(result.remote);
@@ -552,6 +596,12 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
   report_.dsn_passed_on |= result.dsn_passed_on;
   ExtendHostFailure(host_failover_, &positions, &result);
   host_failover_.OnTransaction(remote, positions, result);
+  RetireIfSpent();
+}
+
+void AttemptConversation::RetireIfSpent() {
+  const queue::ReceiverLease* const lease = task_->lease();
+  if (lease != nullptr && connection_->messages() >= lease->messages_max) connection_->Retire();
   // Other mail need not go without what this session lacks, unless the host is like that.
   const smtp::Endpoint& host = connection_->remote().endpoint;
   if (connection_->lacks().any() && !runner_.troubles_.IsLasting(host, runner_.clock_.Now())) {

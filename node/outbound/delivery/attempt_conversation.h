@@ -14,6 +14,7 @@
 
 #include "node/outbound/delivery/attempt_runner.h"
 #include "node/outbound/delivery/host_failover.h"
+#include "node/outbound/delivery/receiver_observer.h"
 #include "node/outbound/delivery/slot_connections.h"
 #include "node/outbound/delivery/stored_content.h"
 #include "node/outbound/delivery/sts_enforcement.h"
@@ -63,6 +64,13 @@ class AttemptConversation final : public smtp::Fence {
   // Drops the hosts that the source address cannot reach. False: none is left.
   bool KeepHostsOfSourceFamily();
   boost::asio::awaitable<bool> Connect(const smtp::NextHop& hop);
+  // A receiver counts a connection until it is closed. Waits for a second at most.
+  boost::asio::awaitable<void> CloseOtherConnection(queue::SlotName slot);
+  void OrderHosts();
+  void OnNoSession(const smtp::NextHop& hop, const smtp::HopFailure& failure);
+  bool WantsNextHost();
+  void RetireIfSpent();
+  std::string SourceName() const { return task_->lease() ? task_->lease()->source : ""; }
   // For the log: where the recipients that are open go now, and why.
   void GoOnToNextHost();
   boost::asio::awaitable<void> LeaveHost();
@@ -93,6 +101,7 @@ class AttemptConversation final : public smtp::Fence {
   const RouteSettings& route_;  // Of the task's policy.
   const smtp::TlsPolicy tls_;
   HostFailover host_failover_;
+  ReceiverObserver receiver_{*task_, route_};
   SlotConnections connections_;
   StsEnforcement sts_enforcement_;
   std::shared_ptr<smtp::Transcript> transcript_;  // Null: nobody follows this attempt.

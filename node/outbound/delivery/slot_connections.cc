@@ -43,7 +43,11 @@ boost::asio::awaitable<absl::Status> SlotConnections::Enter(const smtp::Route& r
   const bool has_others =
       std::any_of(plan.hops.begin(), plan.hops.end(),
                   [&plan](const smtp::NextHop& hop) { return hop.host != plan.site.host; });
-  const NextHopSite site{plan.site.host, endpoint.address.ToString(), endpoint.port, has_others};
+  const NextHopSite site{plan.site.host,
+                         endpoint.address.ToString(),
+                         endpoint.port,
+                         has_others,
+                         {plan.hosts, plan.addresses, plan.incomplete}};
   auto start = [slot, site](auto done) {
     slot->enter(site, std::function<void(NextHopAnswer)>(std::move(done)));
   };
@@ -52,7 +56,7 @@ boost::asio::awaitable<absl::Status> SlotConnections::Enter(const smtp::Route& r
   co_return answer.status;
 }
 
-void SlotConnections::Give(std::unique_ptr<smtp::Connection> connection, bool exclusive) {
+bool SlotConnections::Give(std::unique_ptr<smtp::Connection> connection, bool exclusive) {
   const smtp::RemoteFacts& remote = connection->remote();
   // Its certificate may be valid only for this destination's name.
   const bool has_own_names =
@@ -60,8 +64,10 @@ void SlotConnections::Give(std::unique_ptr<smtp::Connection> connection, bool ex
   const bool is_site =
       !by_mx_ || (HostPortName(remote.host, remote.endpoint.port) == slot_.next_hop &&
                   !has_own_names && !exclusive);
+  const bool stays = may_keep_ && connection->reusable();
   pool_.Give(is_site ? key_ : KeyOf("for " + destination_), std::move(connection));
   if (!may_keep_) pool_.End(key_.source);
+  return stays;
 }
 
 }  // namespace holdfast::node

@@ -35,8 +35,8 @@ class SlotConnections {
   void SetDemands(std::string demands) { key_.demands = std::move(demands); }
   // The same for our identity.
   void SetIdentity(std::string as) { key_.as = std::move(as); }
-  // `exclusive`: only this destination may reuse it.
-  void Give(std::unique_ptr<smtp::Connection> connection, bool exclusive);
+  // `exclusive`: only this destination may reuse it. Returns whether it stays open.
+  bool Give(std::unique_ptr<smtp::Connection> connection, bool exclusive);
 
  private:
   smtp::ConnectionKey KeyOf(const std::string& host) const;

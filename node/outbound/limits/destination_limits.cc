@@ -32,21 +32,6 @@ void SetRate(const std::optional<RateLimit>& rate, queue::DestinationLimits* lim
   limits->rate_period = rate->per;
 }
 
-// The most specific rule: for the host, its address, a parent domain, or all.
-const NextHopSettings& RuleOf(const PolicySnapshot& policy, std::string_view host,
-                              std::string_view address) {
-  const std::map<std::string, NextHopSettings>& rules = policy.settings().next_hops;
-  auto found = rules.find(std::string(host));
-  if (found == rules.end() && !address.empty()) found = rules.find(std::string(address));
-  for (size_t dot = host.find('.'); found == rules.end() && dot != std::string_view::npos;
-       dot = host.find('.', dot + 1)) {
-    found = rules.find(std::string(host.substr(dot)));
-  }
-  if (found == rules.end()) found = rules.find("*");
-  HOLDFAST_CHECK(found != rules.end()) << "next hops without a general rule";
-  return found->second;
-}
-
 queue::DestinationLimits LimitsOfRule(const NextHopSettings& rule) {
   queue::DestinationLimits limits;
   limits.concurrency_max = rule.connections_max;
@@ -65,6 +50,20 @@ std::string_view HostOf(std::string_view place) {
 
 }  // namespace
 
+const NextHopSettings& NextHopRuleOf(const PolicySnapshot& policy, std::string_view host,
+                                     std::string_view address) {
+  const std::map<std::string, NextHopSettings>& rules = policy.settings().next_hops;
+  auto found = rules.find(std::string(host));
+  if (found == rules.end() && !address.empty()) found = rules.find(std::string(address));
+  for (size_t dot = host.find('.'); found == rules.end() && dot != std::string_view::npos;
+       dot = host.find('.', dot + 1)) {
+    found = rules.find(std::string(host.substr(dot)));
+  }
+  if (found == rules.end()) found = rules.find("*");
+  HOLDFAST_CHECK(found != rules.end()) << "next hops without a general rule";
+  return found->second;
+}
+
 queue::DestinationLimits LimitsOf(const PolicySnapshot& policy, std::string_view destination) {
   const DestinationSettings& settings = policy.DestinationFor(destination);
   queue::DestinationLimits limits;
@@ -73,6 +72,7 @@ queue::DestinationLimits LimitsOf(const PolicySnapshot& policy, std::string_view
   limits.messages_per_connection_max = settings.messages_per_connection_max;
   SetRate(settings.message_rate, &limits);
   limits.backoff = BoundsOf(settings.retry);
+  limits.delay_notice_after = settings.retry.delay_notice_after;
   // The sender is unknown here. Mail that expires later is found by the next probe.
   limits.expiry = std::max(settings.retry.expiry, settings.retry.null_sender_expiry);
   return limits;
@@ -87,13 +87,13 @@ queue::DestinationLimits LimitsOf(const PolicySnapshot& policy, const queue::Lim
     return limits;
   }
   if (!key.is_next_hop()) return LimitsOf(policy, key.name());
-  return LimitsOfRule(RuleOf(policy, HostOf(key.name()), ""));
+  return LimitsOfRule(NextHopRuleOf(policy, HostOf(key.name()), ""));
 }
 
 std::optional<queue::NextHopLimits> PlaceOf(const PolicySnapshot& policy,
                                             std::string_view destination, const NextHopSite& site) {
   const DestinationSettings& own = policy.DestinationFor(destination);
-  const NextHopSettings& rule = RuleOf(policy, site.host, site.address);
+  const NextHopSettings& rule = NextHopRuleOf(policy, site.host, site.address);
   if (!rule.is_given && own.connections_max > rule.connections_max) return std::nullopt;
   std::string name = site.Name();
   if (rule.pattern.starts_with('.')) {

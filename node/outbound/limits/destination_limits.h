@@ -21,6 +21,9 @@ queue::DestinationLimits LimitsOf(const PolicySnapshot& policy, std::string_view
 // For a next hop or stream; omits the limits that depend on the destination.
 queue::DestinationLimits LimitsOf(const PolicySnapshot& policy, const queue::LimitKey& key);
 
+// The most specific rule: for the host, its address, a parent domain, or all.
+const NextHopSettings& NextHopRuleOf(const PolicySnapshot& policy, std::string_view host,
+                                     std::string_view address);
 // The NextHopLimits of a site, with its limits for this destination; see NextHops::For().
 std::optional<queue::NextHopLimits> PlaceOf(const PolicySnapshot& policy,
                                             std::string_view destination, const NextHopSite& site);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/config/pool_settings.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/security/outbound_auth/login_name.h"
 #include "smtp/protocol/ip_address.h"
@@ -41,11 +42,64 @@ std::optional<queue::NextHopLimits> NextHops::LimitsBy(const RouteSettings& rout
   if (!ramps_.empty() && route.kind != NextHopKind::kMx) {
     place->limits = Ramped(HostPortName(route.host, route.port), std::move(place->limits));
   }
+  if (!NextHopRuleOf(policy, site.host, site.address).has_connections_max) {
+    CountPerAddress(route, &place->limits);
+  }
   if (route.login) place->login = LoginName(route);
   place->line = std::hash<std::string>()(format("{} {} {} {} {}", place->host, route.ehlo_name,
                                                 static_cast<int>(route.tls), route.implicit_tls,
                                                 place->login));
   return place;
+}
+
+void NextHops::CountPerAddress(const RouteSettings& route, queue::DestinationLimits* limits) const {
+  if (source_addresses_ == 0 || route.kind != NextHopKind::kMx) return;
+  limits->per_address = true;
+  limits->concurrency_max *= source_addresses_;
+}
+
+queue::DestinationLimits NextHops::LimitsFor(const PolicySnapshot& policy,
+                                             std::string_view destination) const {
+  queue::DestinationLimits limits = LimitsOf(policy, destination);
+  if (!policy.DestinationFor(destination).has_connections_max) {
+    CountPerAddress(policy.RouteFor(destination), &limits);
+  }
+  return limits;
+}
+
+std::optional<queue::Receiver> NextHops::ReceiverOf(const PolicySnapshot& policy,
+                                                    const RouteSettings& route,
+                                                    std::string_view destination) const {
+  const DestinationSettings& own = policy.DestinationFor(destination);
+  queue::Receiver receiver;
+  receiver.is_configured = route.kind != NextHopKind::kMx;
+  if (receiver.is_configured) {
+    receiver.name = HostPortName(route.host, route.port);
+    receiver.id = route.login ? receiver.name + " " + LoginName(route) : receiver.name + " ";
+  } else {
+    const std::optional<NextHopSite> site = SiteOf(route, destination);
+    if (!site) return std::nullopt;
+    receiver.id = HostPortName(site->receiver.empty() ? site->host : site->receiver, site->port);
+    receiver.name = site->receiver.starts_with('.') ? site->receiver : site->Name();
+    const NextHopSettings& rule = NextHopRuleOf(policy, site->host, site->address);
+    const bool is_raised = !rule.is_given && own.connections_max > rule.connections_max;
+    if (source_addresses_ > 0 && !rule.has_connections_max && !is_raised) {
+      receiver.connections_max = rule.connections_max;
+    }
+  }
+  if (!own.retry.waits.empty()) {
+    receiver.wait_max =
+        std::clamp(std::ranges::max(own.retry.waits), absl::Seconds(1), receiver.wait_max);
+  }
+  const PoolSettings* const pools = policy.settings().pools.get();
+  if (pools != nullptr && pools->shaping.has_recovery_interval) {
+    receiver.recovery_interval = pools->shaping.recovery_interval;
+  }
+  return receiver;
+}
+
+void NextHops::SetSourceAddresses(uint32_t count) {
+  if (std::exchange(source_addresses_, count) != count) ++ramp_changes_;
 }
 
 void NextHops::SetRamps(Ramps ramps) {
@@ -98,6 +152,8 @@ std::optional<queue::NextHopLimits> NextHops::Learn(const PolicySnapshot& policy
   }
   // All destinations routed to a smarthost's domain have the same hosts.
   if (route.kind == NextHopKind::kMxOf) site.has_others = false;
+  if (!site.found.names.empty())
+    site.receiver = receivers_.IdOf(policy, std::exchange(site.found, {}));
   std::optional<queue::NextHopLimits> place = LimitsBy(route, policy, destination, site);
   young_[*question] = std::move(site);
   return place;

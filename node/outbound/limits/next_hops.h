@@ -22,7 +22,9 @@
 #include <string_view>
 #include <utility>
 
+#include "node/outbound/limits/receiver_names.h"
 #include "node/replication/control/policy.h"
+#include "queue/schedule/receiver_types.h"
 #include "queue/schedule/scheduler_types.h"
 
 namespace holdfast::node {
@@ -33,6 +35,9 @@ struct NextHopSite {
   uint16_t port = 25;
   // The lookup returned further hosts, which other destinations of this site may not have.
   bool has_others = false;
+  // NextHops::Learn() replaces these with the id of their receiver.
+  FoundHosts found = {};
+  std::string receiver = {};
 
   // "mx1.example" or "mx1.example:587": the key of its connections.
   std::string Name() const;
@@ -71,18 +76,30 @@ class NextHops {
                                             const RouteSettings& route,
                                             std::string_view destination, NextHopSite site);
 
+  // nullopt: not known yet.
+  std::optional<queue::Receiver> ReceiverOf(const PolicySnapshot& policy,
+                                            const RouteSettings& route,
+                                            std::string_view destination) const;
+  // LimitsOf(), with the default ceiling for each source address where that applies.
+  queue::DestinationLimits LimitsFor(const PolicySnapshot& policy,
+                                     std::string_view destination) const;
+  // The source addresses of the cluster. 0: default ceilings count for the cluster.
+  void SetSourceAddresses(uint32_t count);
+  uint32_t source_addresses() const { return source_addresses_; }
+
   size_t sites() const { return young_.size() + old_.size(); }
 
   // Lower connection limits for primaries that are returning from an outage, by the
   // HostPortName() of their routes. For() and Learn() apply them.
   using Ramps = std::map<std::string, uint32_t, std::less<>>;
   void SetRamps(Ramps ramps);
-  // Increases whenever they change.
+  // Increases whenever they or the source addresses change.
   uint64_t ramp_changes() const { return ramp_changes_; }
   // `limits`, lowered by the ramp of that next hop.
   queue::DestinationLimits Ramped(std::string_view name, queue::DestinationLimits limits) const;
 
  private:
+  void CountPerAddress(const RouteSettings& route, queue::DestinationLimits* limits) const;
   std::optional<queue::NextHopLimits> LimitsBy(const RouteSettings& route,
                                                const PolicySnapshot& policy,
                                                std::string_view destination,
@@ -94,6 +111,8 @@ class NextHops {
   // By lookup name. `old_` is dropped when `young_` gets too old or too large.
   std::map<std::string, NextHopSite, std::less<>> young_;
   std::map<std::string, NextHopSite, std::less<>> old_;
+  ReceiverNames receivers_;
+  uint32_t source_addresses_ = 0;
   Ramps ramps_;
   uint64_t ramp_changes_ = 0;
 };

@@ -44,9 +44,18 @@ bool RouteSelector::DependsOnOriginator() const {
 
 queue::DestinationLimits RouteSelector::LimitsFor(const PolicySnapshot& policy,
                                                   std::string_view destination) const {
-  queue::DestinationLimits limits = LimitsOf(policy, destination);
+  queue::DestinationLimits limits = next_hops_.LimitsFor(policy, destination);
   if (on_trial_(destination)) limits.concurrency_max = 1;
   return limits;
+}
+
+std::shared_ptr<const queue::ReceiverRoute> RouteSelector::ReceiverFor(
+    const PolicySnapshot& policy, const RouteSettings& route, std::string_view destination) const {
+  std::optional<queue::Receiver> receiver = next_hops_.ReceiverOf(policy, route, destination);
+  if (!receiver) return nullptr;
+  queue::LimitKey key = queue::LimitKey::Receiver(receiver->id, "");
+  return std::make_shared<const queue::ReceiverRoute>(
+      queue::ReceiverRoute{*std::move(receiver), "", std::move(key)});
 }
 
 queue::Route RouteSelector::Of(std::string_view destination) const {
@@ -55,6 +64,7 @@ queue::Route RouteSelector::Of(std::string_view destination) const {
   if (!DependsOnMailer(*policy, clock_.Now())) {
     lane_route.limits.paused = PausedTimesOf(*policy, next_hops_, destination, {});
     lane_route.next_hop = next_hops_.For(*policy, destination);
+    lane_route.receiver = ReceiverFor(*policy, policy->RouteFor(destination), destination);
   } else if (policy->pauses() != nullptr) {
     std::vector<queue::PausedSpan> spans;
     policy->pauses()->AddSpans(PausedKind::kDestination, destination, /*by_node=*/true, &spans);
@@ -85,6 +95,7 @@ queue::Route RouteSelector::Of(std::string_view destination,
                           next_hops_.For(*policy, route, destination),
                           BackoffKey(route, destination)};
   lane_route.limits.paused = PausedTimesOf(*policy, next_hops_, destination, originator);
+  lane_route.receiver = ReceiverFor(*policy, route, destination);
   return lane_route;
 }
 
@@ -94,6 +105,11 @@ void RouteSelector::AddStreamRules(std::string_view stream, std::string_view des
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
   const StreamSettings* const settings = FindStream(policy->settings(), stream);
   if (settings != nullptr && settings->expiry) route->limits.expiry = settings->expiry;
+  if (route->receiver == nullptr) return;
+  const queue::Receiver& receiver = route->receiver->receiver;
+  route->receiver = std::make_shared<const queue::ReceiverRoute>(queue::ReceiverRoute{
+      receiver, std::string(stream),
+      queue::LimitKey::Receiver(receiver.id, settings == nullptr ? "" : settings->pool)});
 }
 
 queue::DestinationLimits RouteSelector::StreamLimits(std::string_view stream) const {

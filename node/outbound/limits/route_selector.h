@@ -40,6 +40,9 @@ class RouteSelector final : public queue::RouteLookup {
   queue::DestinationLimits StreamLimits(std::string_view stream) const override;
 
  private:
+  std::shared_ptr<const queue::ReceiverRoute> ReceiverFor(const PolicySnapshot& policy,
+                                                          const RouteSettings& route,
+                                                          std::string_view destination) const;
   queue::DestinationLimits LimitsFor(const PolicySnapshot& policy,
                                      std::string_view destination) const;
 

@@ -225,6 +225,28 @@ peer_call::Answer ShareExchange::Answer(NodeId peer, const peer_call::Shares& as
   return answer;
 }
 
+void ShareExchange::AddReceiverViews(std::vector<View>* views) const {
+  using LimitedBy = queue::ReceiverState::LimitedBy;
+  using Why = queue::PermitWait::Why;
+  std::map<queue::LimitKey, size_t> positions;
+  for (size_t i = 0; i < views->size(); ++i) positions.emplace((*views)[i].key, i);
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  for (const queue::ReceiverState& state : permits_.receivers().States()) {
+    if (state.limited_by == LimitedBy::kNothing) continue;
+    const queue::LimitKey key = queue::LimitKey::NextHop(state.name);
+    const auto [position, is_new] = positions.emplace(key, views->size());
+    if (is_new) views->push_back({key, LimitsOf(*policy, key), {}, {}, state.attempts, {}});
+    View& view = (*views)[position->second];
+    if (view.wait.why != Why::kNothing) continue;
+    if (is_new) view.limits.per_address = state.has_ceiling;
+    view.allowed.connections = std::min(state.connections, view.limits.concurrency_max);
+    const Why why = state.limited_by == LimitedBy::kClosed ? Why::kBackoff
+                    : state.limited_by == LimitedBy::kRate ? Why::kRate
+                                                           : Why::kConnections;
+    view.wait = {why, std::max(state.next_probe, permits_.now()), state.reply};
+  }
+}
+
 std::vector<ShareExchange::View> ShareExchange::Views(size_t max) {
   std::vector<View> views;
   holder_.Advance(parts_.clock.SinceBoot());
@@ -234,7 +256,11 @@ std::vector<ShareExchange::View> ShareExchange::Views(size_t max) {
     if (key.is_stream()) return;
     views.push_back({key, limits, holder_.Allowed(key, limits), demand, permits_.in_use(key),
                      permits_.WaitAt(key, limits)});
+    if (!limits.per_address) return;
+    views.back().limits.concurrency_max /= std::max(next_hops_.source_addresses(), 1u);
+    views.back().allowed.connections = views.back().limits.concurrency_max;
   });
+  AddReceiverViews(&views);
   const auto rank = [](const View& view) {
     return std::pair(view.wait.why != queue::PermitWait::Why::kNothing,
                      view.demand.wanted.connections);
@@ -286,7 +312,7 @@ ShareExchange::Waiting ShareExchange::PlaceWaitOf(std::string_view destination,
             {queue::PermitWait::Why::kPaused, now + (std::max(pause->Opens(), wall) - wall),
              pause->Because()}};
   }
-  const queue::DestinationLimits limits = LimitsOf(*policy, destination);
+  const queue::DestinationLimits limits = next_hops_.LimitsFor(*policy, destination);
   Waiting waiting{own, permits_.WaitAt(own, limits, bulk)};
   if (waiting.wait.why != queue::PermitWait::Why::kNothing) return waiting;
   const RouteSettings& route = originator == nullptr
@@ -299,10 +325,16 @@ ShareExchange::Waiting ShareExchange::PlaceWaitOf(std::string_view destination,
             {queue::PermitWait::Why::kBackoff, rests, permits_.route_backoffs().WhyOf(route_key)}};
   }
   const std::optional<queue::NextHopLimits> next_hop = next_hops_.For(*policy, route, destination);
-  if (!next_hop) return waiting;
-  const queue::PermitWait bar = permits_.BarOf(next_hop->login);
-  if (bar.why != queue::PermitWait::Why::kNothing) return {next_hop->key, bar};
-  return {next_hop->key, permits_.WaitAt(next_hop->key, next_hop->limits, bulk)};
+  if (next_hop) {
+    const queue::PermitWait bar = permits_.BarOf(next_hop->login);
+    if (bar.why != queue::PermitWait::Why::kNothing) return {next_hop->key, bar};
+    waiting = {next_hop->key, permits_.WaitAt(next_hop->key, next_hop->limits, bulk)};
+  }
+  const std::optional<queue::Receiver> receiver =
+      next_hops_.ReceiverOf(*policy, route, destination);
+  if (!receiver || waiting.wait.why != queue::PermitWait::Why::kNothing) return waiting;
+  return {waiting.key, permits_.receivers().WaitAt(
+                           receiver->id, originator == nullptr ? "" : originator->subqueue.stream)};
 }
 
 }  // namespace holdfast::node

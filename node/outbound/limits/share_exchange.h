@@ -97,6 +97,8 @@ class ShareExchange {
   // The same for the limits of the destination and its next hop, and for those of a stream.
   Waiting PlaceWaitOf(std::string_view destination, const queue::Originator* originator);
   Waiting StreamWaitOf(std::string_view destination, const queue::Originator& originator);
+  // Shows an adaptive limit that holds mail back as a wait at the next hop of its name.
+  void AddReceiverViews(std::vector<View>* views) const;
   // `turns_only`: only where nodes take turns.
   void Round(absl::Duration now, bool turns_only);
   void CloseSurplus(const std::vector<queue::LimitKey>& places);

@@ -13,6 +13,13 @@ constexpr int kHurriedMax = 3;
 
 queue::Allowance ShareHolder::Allowed(const queue::LimitKey& key,
                                       const queue::DestinationLimits& limits) const {
+  queue::Allowance allowed = Share(key, limits);
+  if (limits.per_address) allowed.connections = limits.concurrency_max;
+  return allowed;
+}
+
+queue::Allowance ShareHolder::Share(const queue::LimitKey& key,
+                                    const queue::DestinationLimits& limits) const {
   if (voters_ <= 1) return LimitOf(limits);
   const auto found = held_.find(key);
   // What nobody asked about waits for no answer.
@@ -26,8 +33,9 @@ queue::Allowance ShareHolder::Allowed(const queue::LimitKey& key,
 
 std::optional<ShareAsk> ShareHolder::Ask(const queue::LimitKey& key,
                                          const queue::DestinationLimits& limits,
-                                         const queue::PermitDemand& demand) {
+                                         queue::PermitDemand demand) {
   if (voters_ <= 1) return std::nullopt;
+  if (limits.per_address) demand = {0, {0, demand.wanted.messages}, {0, demand.bulk.messages}};
   const queue::Allowance free = FreeOf(limits, voters_);
   const auto fits = [&free](const queue::Allowance& one) {
     return one.connections <= free.connections && one.messages <= free.messages;
@@ -53,7 +61,7 @@ std::optional<ShareAsk> ShareHolder::Ask(const queue::LimitKey& key,
   ask.key = key;
   ask.term = found->second.term;
   ask.grant = found->second.grant;
-  ask.enforced = Allowed(key, limits);
+  ask.enforced = Share(key, limits);
   ask.wanted = Least(demand.wanted, LimitOf(limits));
   // The limit cuts what bulk mail wants first.
   const queue::Allowance priority =

@@ -38,7 +38,7 @@ class ShareHolder {
   // What to ask of the coordinator now, if anything; for every place that is known, about
   // once a second and when one is short.
   std::optional<ShareAsk> Ask(const queue::LimitKey& key, const queue::DestinationLimits& limits,
-                              const queue::PermitDemand& demand);
+                              queue::PermitDemand demand);
   // The answer to what was asked at `asked`. Older ones than the last are passed over.
   void OnGrant(absl::Duration asked, const ShareGrant& grant);
   // The next questions are wanted soon: a coordinator that is new to a place learns by them what it
@@ -64,6 +64,7 @@ class ShareHolder {
     absl::Duration waits_since;  // Since the last ask that was answered, or the first of all.
   };
 
+  queue::Allowance Share(const queue::LimitKey& key, const queue::DestinationLimits& limits) const;
   bool IsForgotten(const Held& held) const { return now_ >= held.asked_at + options_.lifetime; }
 
   const ShareOptions options_;

@@ -20,11 +20,7 @@ constexpr double kRateBurstSeconds = 6;
 constexpr uint32_t kFullPermille = 1000;
 constexpr uint32_t kRecoveryPermille = 100;
 constexpr uint32_t kThrottledPermilleMin = 10;
-// Replies within this time of each other have the same cause.
-constexpr absl::Duration kHalvingInterval = absl::Seconds(2);
-constexpr double kRecentSeconds = 60;
-// Without a configured rate, the full one is the measured one, but at least this many per second.
-constexpr double kFullRateMin = 1;
+constexpr absl::Duration kRateRecordInterval = absl::Seconds(5);
 constexpr uint32_t kBlocksToPause = 5;
 constexpr uint32_t kFailuresToPause = 3;
 constexpr absl::Duration kRepeatedPauseMax = absl::Minutes(15);
@@ -93,23 +89,14 @@ std::optional<uint64_t> SourceAllowance::Daily(const SourceLimits& limits, absl:
   return limits.warm_up ? WarmUpAllowance(*limits.warm_up, Step(limits, now)) : std::nullopt;
 }
 
-double SourceAllowance::Rate(const SourceLimits& limits, absl::Time now) const {
-  const double configured = ConfiguredRate(limits.request);
-  const uint32_t level = ThrottlePermille(restriction(), limits.shaping, now);
-  if (level == kFullPermille) return configured;
-  const double full =
-      configured > 0 ? configured : static_cast<double>(restriction().full_rate()) / 3600;
-  return full * level / kFullPermille;
-}
-
 bool SourceAllowance::IsLimited(const SourceLimits& limits, absl::Time now) const {
-  return Rate(limits, now) > 0 || Daily(limits, now).has_value();
+  return ConfiguredRate(limits.request) > 0 || Daily(limits, now).has_value();
 }
 
 void SourceAllowance::Observe(const queue::rows::SourceRow& usage, const SourceLimits& limits,
                               absl::Time now) {
   // After a restart, tokens have accumulated only since the last message.
-  const bool is_first = first_observed_ == absl::InfiniteFuture();
+  const bool is_first = observed_ == absl::InfinitePast();
   const absl::Time since = is_first ? absl::FromUnixMicros(usage.last_us()) : observed_;
   const double seconds = std::max(absl::ToDoubleSeconds(now - since), 0.0);
   const bool has_grown = !is_first && usage.attempts() > usage_.attempts();
@@ -117,9 +104,7 @@ void SourceAllowance::Observe(const queue::rows::SourceRow& usage, const SourceL
   const command::SourceRestriction own = restriction();
   usage_ = usage;
   if (own.changed_us() > restriction().changed_us()) *usage_.mutable_restriction() = own;
-  if (is_first) first_observed_ = now;
   observed_ = now;
-  recent_ = recent_ * std::exp(-seconds / kRecentSeconds) + sent;
 
   // What was sent within the last burst's time is not covered by the tokens that came before it.
   const double idle = absl::ToDoubleSeconds(now - absl::FromUnixMicros(usage.last_us()));
@@ -129,7 +114,7 @@ void SourceAllowance::Observe(const queue::rows::SourceRow& usage, const SourceL
     const double spent = std::max(std::min(sent, most) - std::max(idle, 0.0) * rate, 0.0);
     return std::clamp(tokens + seconds * rate - sent, -most - 10, most - spent);
   };
-  const double rate = Rate(limits, now);
+  const double rate = ConfiguredRate(limits.request);
   rate_tokens_ = refill(rate_tokens_, rate, rate * kRateBurstSeconds);
   const uint64_t daily = Daily(limits, now).value_or(0);
   warm_up_tokens_ =
@@ -156,45 +141,47 @@ SourceAllowance::Wait SourceAllowance::Check(const SourceLimits& limits, size_t 
                            used, *daily)};
     }
   }
-  const double rate = Rate(limits, now);
+  const double rate = ConfiguredRate(limits.request);
   if (rate <= 0) return {};
   const absl::Duration wait = WaitForToken(rate_tokens_, rate, reserved, nodes);
   if (wait == absl::ZeroDuration()) return {};
-  const uint32_t level = ThrottlePermille(restriction(), limits.shaping, now);
-  if (level == kFullPermille) return {wait, "at its address_message_rate"};
-  return {wait, format("throttled to {} % of its rate: {}", level / 10, restriction().reason()),
-          true};
+  return {wait, "at its address_message_rate"};
 }
 
-bool SourceAllowance::Throttle(const SourceLimits& limits, absl::Time started, absl::Time now) {
-  const absl::Time last = absl::FromUnixMicros(restriction().throttled_us());
-  if (started <= last || now - last < kHalvingInterval) return false;
-  const uint32_t level = ThrottlePermille(restriction(), limits.shaping, now);
-  command::SourceRestriction& changed = *usage_.mutable_restriction();
-  if (level == kFullPermille) {
-    const double age = std::max(absl::ToDoubleSeconds(now - first_observed_), kRateBurstSeconds);
-    const double measured = recent_ / kRecentSeconds / (1 - std::exp(-age / kRecentSeconds));
-    changed.set_full_rate(static_cast<uint64_t>(std::max(measured, kFullRateMin) * 3600));
+void SourceAllowance::Stamp(const std::string& reason, absl::Time now) {
+  usage_.mutable_restriction()->set_changed_us(
+      std::max(absl::ToUnixMicros(now), restriction().changed_us() + 1));
+  usage_.mutable_restriction()->set_reason(reason);
+}
+
+bool SourceAllowance::OnRate(const FoundRate& found, absl::Time now) {
+  if (found.full == 0 || restriction().paused_until_us() > absl::ToUnixMicros(now)) return false;
+  const double part = found.rate == 0 ? 1 : std::min(found.rate / found.full, 1.0);
+  const uint32_t level =
+      std::max(static_cast<uint32_t>(part * kFullPermille), kThrottledPermilleMin);
+  const int64_t recorded_us = restriction().throttled_us();
+  if (level == (recorded_us == 0 ? kFullPermille : restriction().level_permille())) return false;
+  if (!found.was_lowered && level < kFullPermille &&
+      now - absl::FromUnixMicros(recorded_us) < kRateRecordInterval) {
+    return false;
   }
-  changed.set_level_permille(std::max(level / 2, kThrottledPermilleMin));
+  command::SourceRestriction& changed = *usage_.mutable_restriction();
+  changed.set_full_rate(static_cast<uint64_t>(found.full * 3600));
+  changed.set_level_permille(level);
   changed.set_throttled_us(absl::ToUnixMicros(now));
-  rate_tokens_ = std::min(rate_tokens_, 0.0);
+  Stamp(found.reply.empty() ? std::string(changed.reason()) : found.reply, now);
   return true;
 }
 
-bool SourceAllowance::OnVerdict(SourceVerdict verdict, const std::string& reply, absl::Time started,
+bool SourceAllowance::OnVerdict(SourceVerdict verdict, const std::string& reply,
                                 const SourceLimits& limits, absl::Time now) {
   absl::Duration pause;
-  bool changed = false;
   switch (verdict) {
     case SourceVerdict::kAccepted:
       blocks_ = 0;
       [[fallthrough]];
     case SourceVerdict::kNeutral:
       failures_ = 0;
-      break;
-    case SourceVerdict::kThrottled:
-      changed = Throttle(limits, started, now);
       break;
     case SourceVerdict::kBlocked:
       if (++blocks_ >= kBlocksToPause && limits.request.pause_when_blocked) {
@@ -209,17 +196,14 @@ bool SourceAllowance::OnVerdict(SourceVerdict verdict, const std::string& reply,
         pause = std::max(pause, RepeatedPause(restriction(), now));
       }
       break;
+    case SourceVerdict::kThrottled:
     case SourceVerdict::kNotForMail:
       break;
   }
-  const int64_t now_us = absl::ToUnixMicros(now);
-  if (pause > absl::ZeroDuration() && restriction().paused_until_us() <= now_us) {
-    usage_.mutable_restriction()->set_paused_until_us(absl::ToUnixMicros(now + pause));
-    changed = true;
-  }
-  if (!changed) return false;
-  usage_.mutable_restriction()->set_changed_us(std::max(now_us, restriction().changed_us() + 1));
-  usage_.mutable_restriction()->set_reason(reply);
+  if (pause == absl::ZeroDuration() || restriction().paused_until_us() > absl::ToUnixMicros(now))
+    return false;
+  usage_.mutable_restriction()->set_paused_until_us(absl::ToUnixMicros(now + pause));
+  Stamp(reply, now);
   return true;
 }
 

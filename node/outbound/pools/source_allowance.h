@@ -1,6 +1,6 @@
 // node/outbound/pools/source_allowance.h
 // SourceAllowance decides whether one source address may send another message to one receiver: by
-// its warm-up, its rate limit, throttling and pauses.
+// its warm-up, its configured rate and its pauses.
 //
 // Limits hold for the whole cluster without a coordinator. Each node subtracts from its own token
 // buckets what the replicated rows say that all nodes have sent, and keeps at most its part of the
@@ -28,7 +28,8 @@ std::optional<uint64_t> WarmUpAllowance(const WarmUpSettings& warm_up, uint32_t 
 // The step in effect at `now`. `usage` is the sum of all groups (source_usage.h).
 uint32_t WarmUpStep(const WarmUpSettings& warm_up, const queue::rows::SourceRow& usage,
                     absl::Time now);
-// The part of the full rate that throttling leaves at `now`; 1000: not throttled.
+// The part of the full rate that the adaptive limit allowed when it was last recorded; 1000: all. A
+// record fades with time.
 uint32_t ThrottlePermille(const command::SourceRestriction& restriction,
                           const ShapingSettings& shaping, absl::Time now);
 
@@ -43,6 +44,14 @@ enum class SourceVerdict {
   kNotForMail,  // It failed for this mail only: by the sender's SPF record, or by a lost tunnel.
 };
 
+// Of queue::AdaptiveRate, after an attempt.
+struct FoundRate {
+  double rate = 0;
+  double full = 0;
+  bool was_lowered = false;
+  std::string reply = {};
+};
+
 struct SourceLimits {
   const SourceRequest& request;
   const std::optional<WarmUpSettings>& warm_up;
@@ -54,7 +63,6 @@ class SourceAllowance {
   struct Wait {
     absl::Duration time;  // Zero: a message may be sent now.
     std::string why;
-    bool throttled = false;  // Because of a rate limit reply.
   };
 
   // Takes the sum of the groups' rows.
@@ -65,8 +73,10 @@ class SourceAllowance {
   Wait Check(const SourceLimits& limits, size_t reserved, size_t nodes, absl::Time now) const;
   // Returns whether restriction() has changed. It applies here at once, and on the other nodes when
   // the attempt's outcome has replicated it.
-  bool OnVerdict(SourceVerdict verdict, const std::string& reply, absl::Time started,
-                 const SourceLimits& limits, absl::Time now);
+  bool OnVerdict(SourceVerdict verdict, const std::string& reply, const SourceLimits& limits,
+                 absl::Time now);
+  // The same for the adaptive rate, which is recorded for operators, restarts and other nodes.
+  bool OnRate(const FoundRate& found, absl::Time now);
 
   const command::SourceRestriction& restriction() const { return usage_.restriction(); }
   uint32_t Step(const SourceLimits& limits, absl::Time now) const;
@@ -75,16 +85,12 @@ class SourceAllowance {
   absl::Time observed() const { return observed_; }
 
  private:
-  // Messages per second; 0: no limit.
-  double Rate(const SourceLimits& limits, absl::Time now) const;
-  bool Throttle(const SourceLimits& limits, absl::Time started, absl::Time now);
+  void Stamp(const std::string& reason, absl::Time now);
 
   queue::rows::SourceRow usage_;
-  absl::Time first_observed_ = absl::InfiniteFuture();
   absl::Time observed_ = absl::InfinitePast();
   double rate_tokens_ = 0;
   double warm_up_tokens_ = 0;
-  double recent_ = 0;  // Attempts, each weighted by its age.
   // In a row, on this node.
   uint32_t blocks_ = 0;
   uint32_t failures_ = 0;

@@ -12,6 +12,9 @@ namespace {
 // How soon a restriction that another node has imposed is noticed.
 constexpr absl::Duration kUnlimitedReadInterval = absl::Milliseconds(250);
 constexpr absl::Duration kHolderWait = absl::Seconds(1);
+// By then the other nodes have reported whether they need their addresses.
+constexpr absl::Duration kBorrowAfter = absl::Seconds(2);
+constexpr absl::Duration kTokenWaitMin = absl::Milliseconds(20);
 constexpr absl::Duration kPairLifetime = absl::Hours(2);
 constexpr absl::Duration kPairSweepInterval = absl::Minutes(1);
 
@@ -22,19 +25,21 @@ bool HasRefused(const command::SourceHistory& history, const std::string& addres
 void LogRestriction(const Source& source, const command::SourceRestriction& restriction,
                     SourceVerdict verdict) {
   const std::string address = source.ip->ToString();
-  if (verdict == SourceVerdict::kThrottled) {
-    Log(LogLevel::kWarn, "address_throttled",
-        {{"address", address},
-         {"receiver", source.request.receiver},
-         {"percent", restriction.level_permille() / 10},
-         {"reason", restriction.reason()}});
-    return;
-  }
   Log(verdict == SourceVerdict::kBlocked ? LogLevel::kError : LogLevel::kWarn, "address_paused",
       {{"address", address},
        {"receiver", source.request.receiver},
        {"seconds", (restriction.paused_until_us() - restriction.changed_us()) / 1'000'000},
        {"reason", restriction.reason()}});
+}
+
+// Whether mail outside pools that this node's address cannot take now may use that of another.
+bool MayBorrow(const SourceSelector::Adaptive& adaptive, const std::string& name,
+               bool is_throttled) {
+  queue::ReceiverLimits& limits = adaptive.limits;
+  if (limits.IsNeededByHolder(adaptive.receiver.id, name)) return false;
+  return !is_throttled ||
+         (adaptive.knows_peers && limits.BacklogTime(adaptive.receiver.id) >= kBorrowAfter &&
+          !limits.LimitOf(adaptive.receiver, "").is_closed());
 }
 
 }  // namespace
@@ -91,8 +96,7 @@ SourceAllowance::Wait SourceSelector::Check(const Candidate& candidate, const So
   }
   Pair& pair = PairOf(candidate.address.ip, limits);
   const absl::Time now = parts_.clock.Now();
-  if (now < pair.closed_until)
-    return {pair.closed_until - now, pair.closed.why, pair.closed.throttled};
+  if (now < pair.closed_until) return {pair.closed_until - now, pair.closed.why};
   const auto reserved = static_cast<size_t>(pair.reservations.use_count() - 1);
   SourceAllowance::Wait wait = pair.allowance.Check(limits, reserved, nodes, now);
   pair.closed_until = now + wait.time;
@@ -116,21 +120,9 @@ Source SourceSelector::Reserve(const Candidate& candidate, const SourceLimits& l
   return source;
 }
 
-SourceSelector::Choice SourceSelector::Choose(const PoolSettings& pools,
-                                              const SourceRequest& request,
-                                              const command::SourceHistory& history,
-                                              const std::optional<smtp::IpAddress>& connected) {
-  const std::shared_ptr<const AddressClaims> claims = parts_.claims();
-  const std::vector<Candidate> candidates = Candidates(pools, request.pool, *claims);
-  const auto is_here = [this](const Candidate& one) { return one.holder == parts_.self; };
-  Choice choice;
-  choice.source.decided = true;
-  if (request.pool.empty() && std::none_of(candidates.begin(), candidates.end(), is_here)) {
-    return choice;
-  }
-  if (candidates.empty()) {
-    return {{}, kHolderWait, format("no node holds an address of pool {}", request.pool), true};
-  }
+std::vector<SourceSelector::Candidate> SourceSelector::Rank(
+    std::vector<Candidate> candidates, const PoolSettings& pools, const SourceRequest& request,
+    const command::SourceHistory& history, const std::optional<smtp::IpAddress>& connected) {
   const absl::Time now = parts_.clock.Now();
   std::vector<std::tuple<bool, bool, bool, bool, bool, bool, uint64_t, size_t>> order;
   for (size_t i = 0; i < candidates.size(); ++i) {
@@ -142,32 +134,94 @@ SourceSelector::Choice SourceSelector::Choose(const PoolSettings& pools,
     if (std::count(request.paused.begin(), request.paused.end(), text) > 0) continue;
     order.emplace_back(std::count(request.preferred.begin(), request.preferred.end(), text) == 0,
                        HasRefused(history, text), text != history.preferred(),
-                       !(request.pool.empty() && is_here(candidates[i])), !warms_up,
+                       !(request.pool.empty() && candidates[i].holder == parts_.self), !warms_up,
                        address.ip != connected, last_chosen_[address.ip], i);
   }
   std::sort(order.begin(), order.end());
-  choice.wait = absl::InfiniteDuration();
-  for (const auto& ranked : order) {
-    const Candidate& candidate = candidates[std::get<7>(ranked)];
-    const SourceLimits limits{request, candidate.address.warm_up, pools.shaping};
-    const SourceAllowance::Wait wait = Check(candidate, limits, claims->nodes);
-    if (wait.time == absl::ZeroDuration()) {
-      last_chosen_[candidate.address.ip] = ++choices_;
-      return {Reserve(candidate, limits), absl::ZeroDuration(), "", false};
+  std::vector<Candidate> ranked;
+  ranked.reserve(order.size());
+  for (const auto& one : order) ranked.push_back(std::move(candidates[std::get<7>(one)]));
+  return ranked;
+}
+
+bool SourceSelector::HasRoom(const Adaptive& adaptive, const std::string& name,
+                             const SourceAllowance& allowance,
+                             const ShapingSettings& shaping) const {
+  const uint32_t level = ThrottlePermille(allowance.restriction(), shaping, parts_.clock.Now());
+  if (level < 1000) {
+    queue::AdaptiveRate& rate = adaptive.limits.LimitOf(adaptive.receiver, name).rate();
+    const double full = static_cast<double>(allowance.restriction().full_rate()) / 3600;
+    if (rate.full() == 0 && full > 0) {
+      rate.Adopt(full * level / 1000, full, adaptive.receiver.recovery_interval,
+                 adaptive.limits.now());
     }
-    if (wait.time < choice.wait) {
+  }
+  return adaptive.limits.HasRoom(adaptive.receiver, name);
+}
+
+SourceSelector::Choice SourceSelector::Choose(const PoolSettings& pools,
+                                              const SourceRequest& request,
+                                              const command::SourceHistory& history,
+                                              const std::optional<smtp::IpAddress>& connected,
+                                              const Adaptive* adaptive) {
+  const std::shared_ptr<const AddressClaims> claims = parts_.claims();
+  std::vector<Candidate> candidates = Candidates(pools, request.pool, *claims);
+  const auto is_here = [this](const Candidate& one) { return one.holder == parts_.self; };
+  Choice choice;
+  choice.source.decided = true;
+  if (request.pool.empty() && std::none_of(candidates.begin(), candidates.end(), is_here)) {
+    return choice;
+  }
+  if (candidates.empty()) {
+    return {{}, kHolderWait, format("no node holds an address of pool {}", request.pool), true};
+  }
+  choice.wait = absl::InfiniteDuration();
+  bool borrows = false;  // This node's own address was passed, and is not paused.
+  bool is_throttled = false;
+  const absl::Time now = parts_.clock.Now();
+  for (const Candidate& one : Rank(std::move(candidates), pools, request, history, connected)) {
+    const std::string address = one.address.ip.ToString();
+    const std::string name = adaptive == nullptr ? address : adaptive->limits.SourceName(address);
+    if (borrows && adaptive != nullptr && !MayBorrow(*adaptive, name, is_throttled)) continue;
+    queue::UsableSource& usable =
+        choice.usable.emplace_back(queue::UsableSource{name, request.rate.has_value()});
+    const bool is_own = request.pool.empty() && is_here(one);
+    borrows |= is_own;
+    if (choice.source.ip) continue;
+    const SourceLimits limits{request, one.address.warm_up, pools.shaping};
+    const SourceAllowance::Wait wait = Check(one, limits, claims->nodes);
+    const SourceAllowance& allowance = pairs_[{one.address.ip, request.receiver}].allowance;
+    usable.is_metered = allowance.IsLimited(limits, now);
+    if (wait.time > absl::ZeroDuration()) {
+      usable.not_before = parts_.clock.SinceBoot() + std::max(wait.time, kTokenWaitMin);
+      if (is_own) borrows = allowance.restriction().paused_until_us() <= absl::ToUnixMicros(now);
+      if (wait.time >= choice.wait) continue;
       choice.wait = wait.time;
       choice.why = format("no source address may send to {} now; {} is {}", request.receiver,
-                          candidate.address.ip.ToString(), wait.why);
+                          address, wait.why);
+      continue;
     }
-    if (wait.throttled && request.pool.empty()) break;
+    is_throttled |= is_own;
+    if (adaptive == nullptr || HasRoom(*adaptive, name, allowance, pools.shaping)) {
+      last_chosen_[one.address.ip] = ++choices_;
+      choice.source = Reserve(one, limits);
+      continue;
+    }
+    choice.waits_for_receiver = true;
+    // Greylisted mail waits for its address.
+    if (address == history.preferred() && !HasRefused(history, address) &&
+        adaptive->limits.LimitOf(adaptive->receiver, name).rounds() == 0) {
+      break;
+    }
   }
+  if (choice.source.ip) return {std::move(choice.source), {}, "", false, std::move(choice.usable)};
   return choice;
 }
 
 SourceSelector::Judgement SourceSelector::Judge(const PoolSettings& pools, const Source& source,
                                                 const command::SourceHistory& history,
-                                                SourceVerdict verdict, const std::string& reply) {
+                                                SourceVerdict verdict, const std::string& reply,
+                                                const FoundRate& rate) {
   const std::shared_ptr<const AddressClaims> claims = parts_.claims();
   const std::vector<Candidate> candidates = Candidates(pools, source.request.pool, *claims);
   std::optional<WarmUpSettings> warm_up;
@@ -179,7 +233,8 @@ SourceSelector::Judgement SourceSelector::Judge(const PoolSettings& pools, const
   SourceAllowance& allowance = PairOf(*source.ip, limits).allowance;
   Judgement judged;
   judged.use = SourceUseOf(source);
-  if (allowance.OnVerdict(verdict, reply, source.chosen, limits, now)) {
+  if (allowance.OnRate(rate, now)) *judged.use.mutable_restriction() = allowance.restriction();
+  if (allowance.OnVerdict(verdict, reply, limits, now)) {
     *judged.use.mutable_restriction() = allowance.restriction();
     LogRestriction(source, allowance.restriction(), verdict);
   }
@@ -189,9 +244,9 @@ SourceSelector::Judgement SourceSelector::Judge(const PoolSettings& pools, const
   const std::string& address = judged.use.address();
   command::SourceHistory& next = *judged.use.mutable_history();
   next = history;
+  if (verdict == SourceVerdict::kThrottled) return judged;
   if (next.preferred().empty() || HasRefused(next, next.preferred())) next.set_preferred(address);
   if (verdict == SourceVerdict::kAccepted || verdict == SourceVerdict::kNeutral) return judged;
-  if (verdict == SourceVerdict::kThrottled && source.request.pool.empty()) return judged;
 
   const bool is_new = !HasRefused(next, address);
   if (is_new) next.add_refused(address);

@@ -8,8 +8,9 @@
 //   3. an address that is warming up, so that its allowance is used and grows;
 //   4. the address of the connection that is probably still open;
 //   5. the one that this node has not used for the longest time.
-// Addresses that the receiver has refused for this unit come last. Outside pools, mail waits for a
-// throttled address and does not move.
+// Addresses that the receiver has refused for this unit come last. Each address is also within its
+// adaptive limit. Outside pools, mail that a limit holds back uses another node's address only while
+// that node does not need it, and never to get past a receiver that has closed.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything in Parts outlives it.
@@ -35,6 +36,7 @@
 #include "node/outbound/pools/source_allowance.h"
 #include "node/outbound/pools/source_usage.h"
 #include "proto/command.pb.h"
+#include "queue/schedule/receiver_limits.h"
 
 namespace holdfast::node {
 
@@ -60,11 +62,20 @@ class SourceSelector {
     absl::Duration wait;
     std::string why;
     bool whole_pool = false;  // The wait applies to all receivers.
+    // The addresses that the next such mail may use.
+    std::vector<queue::UsableSource> usable = {};
+    bool waits_for_receiver = false;  // Only adaptive limits stand in the way.
+  };
+  struct Adaptive {
+    queue::ReceiverLimits& limits;
+    const queue::Receiver& receiver;
+    bool knows_peers = false;  // The other nodes report what they need.
   };
   // `connected`: the address of a connection that is probably open.
   Choice Choose(const PoolSettings& pools, const SourceRequest& request,
                 const command::SourceHistory& history,
-                const std::optional<smtp::IpAddress>& connected);
+                const std::optional<smtp::IpAddress>& connected,
+                const Adaptive* adaptive = nullptr);
 
   struct Judgement {
     command::SourceUse use;  // For the attempt's outcome.
@@ -75,7 +86,7 @@ class SourceSelector {
   };
   Judgement Judge(const PoolSettings& pools, const Source& source,
                   const command::SourceHistory& history, SourceVerdict verdict,
-                  const std::string& reply);
+                  const std::string& reply, const FoundRate& rate = {});
 
   // Forgets idle pairs. Call about once a second.
   void Sweep();
@@ -101,6 +112,12 @@ class SourceSelector {
   // Reads the rows again if they may have changed.
   Pair& PairOf(const smtp::IpAddress& ip, const SourceLimits& limits);
   SourceAllowance::Wait Check(const Candidate& candidate, const SourceLimits& limits, size_t nodes);
+  std::vector<Candidate> Rank(std::vector<Candidate> candidates, const PoolSettings& pools,
+                              const SourceRequest& request, const command::SourceHistory& history,
+                              const std::optional<smtp::IpAddress>& connected);
+  // A limit that has no rate of its own yet begins with the recorded one.
+  bool HasRoom(const Adaptive& adaptive, const std::string& name, const SourceAllowance& allowance,
+               const ShapingSettings& shaping) const;
   Source Reserve(const Candidate& candidate, const SourceLimits& limits);
 
   const Parts parts_;

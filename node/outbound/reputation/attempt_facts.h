@@ -82,6 +82,9 @@ struct AttemptFacts {
       : report(heard), recipients(heard.outcomes.size()) {
     for (size_t i = 0; i < std::min(recipients.size(), heard.open_elsewhere.size()); ++i)
       recipients[i].is_open_elsewhere = heard.open_elsewhere[i];
+    for (const smtp::RecipientOutcome& one : heard.outcomes) {
+      if (one.about == smtp::About::kPace) throttle_wait = absl::ZeroDuration();
+    }
   }
 
   // The failure says nothing about the destination, whose other mail need not wait.
@@ -103,6 +106,8 @@ struct AttemptFacts {
   std::optional<WideFacts> wide;
   std::optional<UnprovenFacts> unproven;
   SourceFacts source;
+  // As queue::ThrottleVerdict::wait. By default, what the first such reply gets.
+  std::optional<absl::Duration> throttle_wait;
   bool has_untested_pause = false;  // From DestinationAutoPause.
   std::optional<ExpiryDelay> expiry_delay;
   // From RouteFallbacks, for an attempt at the first next hop of a route with a fallback.

@@ -132,8 +132,21 @@ constexpr NamedRule kOutcomeRules[] = {
        if (on.facts.wide->ran_out_of_addresses) on.WaitUnlessSet(on.facts.wide->trial_interval);
        return on.facts.wide->is_suspected && !on.is_left_to_others();
      }},
+    {OutcomeRule::kThrottled, "throttled",
+     "the receiver limits the connections or the rate of the source address",
+     "retried as soon as the adaptive limit allows, without a step of the retry schedule",
+     [](const Ruling& on) {
+       const std::optional<absl::Duration>& wait = on.facts.throttle_wait;
+       if (!wait || on.is_permanent() || on.verdict.rule ||
+           on.facts.report.HasOutcome(smtp::OutcomeClass::kInDoubt))
+         return false;
+       on.WaitUnlessSet(std::max(std::min(*wait, on.facts.first_retry), kRetryAtOnce));
+       on.result.is_extra = true;
+       on.result.keeps_place = on.failure.answer.from_remote;
+       return true;
+     }},
     {OutcomeRule::kPoolAddress, "pool_address",
-     "the address of mail in a stream is throttled, refused or gets no connection",
+     "the address of mail in a stream is refused or gets no connection",
      "retried from another address, at once if one is free",
      [](const Ruling& on) {
        if (on.facts.source.has_free_address) on.WaitUnlessSet(kRetryAtOnce);
@@ -281,6 +294,8 @@ AttemptVerdict Decide(const AttemptFacts& facts) {
       verdict.report.outcomes[i].answer.MakeTemporary();
     }
   }
+  verdict.report.is_extra |= verdict.report.wait == kRetryAtOnce;
+  verdict.report.keeps_place &= verdict.report.wait == kRetryAtOnce;
   return verdict;
 }
 

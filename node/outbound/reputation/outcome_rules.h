@@ -25,6 +25,7 @@ enum class OutcomeRule : uint8_t {
   kOtherAddress,
   kPaused,
   kSuspectedFault,
+  kThrottled,
   kPoolAddress,
   kStalledPath,
   kLostTunnel,

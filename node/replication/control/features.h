@@ -56,6 +56,7 @@ enum class Feature : uint32_t {
   kStoredRules = 5,    // A recipient's row names the rule that deferred it.
   kPathEvidence = 5,   // A refusal is final only with evidence that its path works.
 
+  kAdaptiveLimits = 6,   // Extra attempts, Beat.receiver_usage, and default ceilings per address.
   kProviderBinding = 6,  // Recipient.providers.
 };
 

@@ -43,6 +43,10 @@ class LeaderTable {
     fallback_.store(group ? group->value() : 0, std::memory_order_release);
   }
 
+  // While set, Next() does not prefer the groups that are led here, so that mail leaves from the
+  // addresses of all nodes.
+  void SetSpreads(bool spreads) { spreads_.store(spreads, std::memory_order_relaxed); }
+
   // Led here, or by another node that is known.
   bool HasLeader(GroupId group) const {
     return Leads(group) || (group.value() >= 1 && group.value() <= known_.size() &&
@@ -60,7 +64,8 @@ class LeaderTable {
     for (size_t i = 0; i < leads_.size(); ++i) {
       const size_t place = (start + i) % leads_.size();
       const GroupId group{static_cast<uint32_t>(place) + 1};
-      if (Leads(group)) return group;
+      if (Leads(group) || (spreads_.load(std::memory_order_relaxed) && HasLeader(group)))
+        return group;
       if (!elsewhere && known_[place].load(std::memory_order_acquire) != 0) elsewhere = group;
     }
     const uint32_t fallback = fallback_.load(std::memory_order_acquire);
@@ -85,6 +90,7 @@ class LeaderTable {
   std::vector<std::atomic<uint64_t>> known_;
   std::atomic<uint32_t> fallback_{0};  // 0: none.
   std::atomic<uint64_t> turn_{0};
+  std::atomic<bool> spreads_{false};
 };
 
 }  // namespace holdfast::node

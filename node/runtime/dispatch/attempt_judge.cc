@@ -52,6 +52,8 @@ AttemptFacts AttemptJudge::Observe(const AttemptTask& task, const AttemptReport&
   if (report.login_failed) parts_.outbound.OnLoginFailed(task, report.not_sent_reason);
   AttemptFacts facts(report);
   if (report.is_replayed) return facts;
+  const queue::ThrottleVerdict* const throttling = task.throttling();
+  if (throttling != nullptr) facts.throttle_wait = throttling->wait;
   if (report.HasOutcome(smtp::OutcomeClass::kDelivered)) {
     evidence_.OnDelivery(task, report);
   } else if (const Pause* const pause = PauseOf(*task.policy, parts_.next_hops, task.destination,
@@ -59,7 +61,9 @@ AttemptFacts AttemptJudge::Observe(const AttemptTask& task, const AttemptReport&
     parts_.fallbacks.OnPaused(*pause, task.destination, task.mailer.sender);
   }
   parts_.fallbacks.Observe(task, &facts);
-  if (!facts.has_switched_route) facts.wide = refusals_.Observe(task, report);
+  const bool is_surplus =
+      throttling != nullptr && throttling->kind == queue::Throttling::kConnections;
+  if (!facts.has_switched_route && !is_surplus) facts.wide = refusals_.Observe(task, report);
   if (task.source) facts.source = parts_.sources.Observe(task, report, facts.wide.has_value());
   facts.source.is_stalled = parts_.paths.OnAttempt(task, report);
   facts.source.tunnel_failed = task.source && FindUnanswered(report) != nullptr &&
@@ -104,6 +108,7 @@ void AttemptJudge::AddNodeFacts(const AttemptTask& task, const queue::MessageVie
     }
   }
   if (facts->SparesDestination()) return;
+  if (facts->throttle_wait && task.throttling() && !task.throttling()->may_be_path_failure) return;
   const absl::Duration wait = parts_.outbound.OnAttempt(
       task, report, refuted, [&] { return IsExpired(task, message, report.ended); });
   if (wait > absl::ZeroDuration()) facts->expiry_delay = {wait};

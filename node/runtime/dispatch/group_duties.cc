@@ -19,6 +19,7 @@
 #include "node/runtime/dispatch/dot_notes.h"
 #include "node/runtime/dispatch/failure_stamp.h"
 #include "node/runtime/dispatch/keep_stamp.h"
+#include "node/runtime/dispatch/receiver_entry.h"
 #include "node/runtime/dispatch/source_entry.h"
 #include "proto/command.pb.h"
 #include "queue/queue_view.h"
@@ -138,6 +139,8 @@ void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
     if (asked != nullptr && asked->by_operator) {
       under_way_.AskAgain(asked->key, asked->destination);
       if (leads_) parts_.judge.OnAsked(*asked);
+      const auto view = parts_.policy.Current()->routes_by_sender() ? Show(asked->key) : nullptr;
+      parts_.receivers->Reset(asked->destination, view ? view->row.envelope().sender() : "");
     }
     const queue::QueueId* const stopped = StoppedBy(event);
     if (stopped != nullptr && under_way_.HasAnyOf(*stopped)) {
@@ -402,6 +405,12 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
   task->leadership = leadership_;
   task->destination = unit.row.destination();
   task->attempts_before = unit.row.attempts();
+  const bool counts_extra = state_version_ >= LevelOf(Feature::kAdaptiveLimits);
+  task->extra_attempts = counts_extra ? unit.row.extra_attempts() : unit.row.attempts();
+  if (grant.is_throttled) {
+    task->receiver = std::make_shared<ReceiverUse>();
+    task->receiver->verdict = {.wait = absl::ZeroDuration(), .may_be_path_failure = false};
+  }
   task->accepted = absl::FromUnixMicros(view.row.accepted_us());
   task->message_id = view.row.envelope().message_id();
   task->vouched = MailTrustOf(view.row.envelope());
@@ -444,8 +453,12 @@ void GroupDuties::ReportNotSent(const std::shared_ptr<AttemptTask>& task) {
   parts_.apply.Post([this, task, report] { OnAttemptDone(task, report); });
 }
 
-void GroupDuties::Launch(std::shared_ptr<AttemptTask> task) {
-  if (task->source && !parts_.sources->Prepare(*task)) return ReportNotSent(task);
+void GroupDuties::Launch(std::shared_ptr<AttemptTask> task, const queue::UnitKey& key) {
+  const bool has_source = !task->source || parts_.sources->Prepare(*task);
+  const auto take_turn = [this, key, attempt_id = task->attempt_id](const std::string& receiver) {
+    return scheduler_.EnterReceiver(key, attempt_id, receiver);
+  };
+  if (!parts_.receivers->Prepare(task, has_source, take_turn)) return ReportNotSent(task);
   if (options_.dot_notes) task->witness = options_.dot_notes->Begin(*task, KeyOf(task->attempt_id));
   // Over a connection that is open its dot follows soon, and need not wait then. One that has yet
   // to connect may take minutes, in which a crash would leave in doubt what nobody has sent.
@@ -454,7 +467,9 @@ void GroupDuties::Launch(std::shared_ptr<AttemptTask> task) {
   parts_.runner.Start(
       std::move(task), [this, apply](std::shared_ptr<AttemptTask> done, AttemptReport report) {
         auto shared = std::make_shared<AttemptReport>(std::move(report));
+        shared->feedback.begun = shared->begun && !shared->waits_for_next_hop;
         apply->Post([this, done = std::move(done), shared = std::move(shared)] {
+          parts_.receivers->Finish(*done, shared->feedback);
           parts_.judge.opinions().Await(*done, *shared,
                                         [this, done, shared] { OnAttemptDone(done, *shared); });
         });
@@ -464,8 +479,10 @@ void GroupDuties::Launch(std::shared_ptr<AttemptTask> task) {
 // The destination rests, and this unit has no time left to wait for its recovery.
 void GroupDuties::FailWithoutAttempt(const std::shared_ptr<AttemptTask>& task,
                                      const std::string& why) {
-  const AttemptReport report =
-      ReportWithoutAttempt(task->recipients.size(), why, parts_.clock.Now());
+  AttemptReport report = ReportWithoutAttempt(task->recipients.size(), why, parts_.clock.Now());
+  for (smtp::RecipientOutcome& one : report.outcomes) {
+    if (task->throttling() != nullptr) one.answer.enhanced = {4, 4, 5};  // Congestion.
+  }
   // Posted: the gate is still in the middle of Enter().
   parts_.apply.Post([this, task, report] { OnAttemptDone(task, report); });
 }
@@ -482,6 +499,13 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
   queue::AttemptEnded found = FindingOf({*id, task->unit}, task->attempt_id, report);
   if (!report.not_sent && facts.SparesDestination()) {
     found.kind = queue::AttemptEnded::Kind::kAnswered;
+  }
+  if (const queue::ThrottleVerdict* const throttling = task->throttling();
+      throttling && !report.not_sent) {
+    if (throttling->wait) found.kind = queue::AttemptEnded::Kind::kTooMany;
+    // The destination backs off, and the receiver's other domains go on.
+    if (throttling->kind == queue::Throttling::kOneDomain)
+      found.kind = queue::AttemptEnded::Kind::kNoRoute;
   }
   // Of those who are all suppressed the destination has not heard, nor of a replay.
   if (task->recipients.empty() || report.is_replayed) found.kind = queue::AttemptEnded::Kind::kGone;
@@ -554,6 +578,8 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptVerdict& v
   if (verdict.history && state_version_ >= LevelOf(Feature::kTestedPauses)) {
     *made.outcome.mutable_source()->mutable_history() = *verdict.history;
   }
+  if (state_version_ >= LevelOf(Feature::kAdaptiveLimits))
+    made.outcome.set_is_extra(report.is_extra);
   if (state_version_ < 2) FitFirstVersion(&made.outcome);
   if (state_version_ >= 3) StampKeepPeriods(view.row.envelope(), *policy, &made.outcome);
   if (state_version_ >= 3) StampBounceClasses(task, report, &made.outcome);
@@ -601,6 +627,7 @@ void GroupDuties::ProposeRetry(const std::set<std::string>& queue_ids) {
 
 void GroupDuties::ReturnPermits(const AttemptTask& task) {
   const queue::UnitKey key{*queue::QueueId::Parse(task.queue_id), task.unit};
+  parts_.receivers->Finish(task, {});
   scheduler_.OnConnectionFree({key, task.attempt_id, queue::AttemptEnded::Kind::kNotSent, ""});
 }
 

@@ -63,6 +63,7 @@ namespace holdfast::node {
 
 class AttemptJudge;
 class OutageService;
+class ReceiverEntry;
 class SendCheck;
 class SourceEntry;
 struct AttemptVerdict;
@@ -85,6 +86,7 @@ struct DutyParts : NodeEnv {
   OutageService* outages = nullptr;  // May be null.
   SendCheck* send_check = nullptr;   // May be null.
   SourceEntry* sources = nullptr;
+  ReceiverEntry* receivers = nullptr;
 };
 
 struct DutyOptions {
@@ -178,7 +180,7 @@ class GroupDuties {
   // Adds the recipients that were removed, and pending rows for failures.
   void AddSuppressions(const AttemptTask& task, const AttemptReport& report,
                        command::AttemptOutcome* outcome);
-  void Launch(std::shared_ptr<AttemptTask> task);
+  void Launch(std::shared_ptr<AttemptTask> task, const queue::UnitKey& key);
   void IntendEarly(AttemptTask& task);
   command::Intent MakeIntent(const AttemptTask& task) const;
   void FailWithoutAttempt(const std::shared_ptr<AttemptTask>& task, const std::string& why);

@@ -174,7 +174,7 @@ void GroupDuties::StartAdmitted(const std::shared_ptr<AttemptTask>& task, const 
   } else {
     const UnitViews::View view = task->attempts_before > 0 ? Show(key) : nullptr;
     const auto report = view ? parts_.judge.Prepare(*task, *view) : std::nullopt;
-    if (!report) return Launch(task);
+    if (!report) return Launch(task, key);
     // Posted: the gate is still in the middle of Enter().
     parts_.apply.Post([this, task, report] { OnAttemptDone(task, *report); });
   }

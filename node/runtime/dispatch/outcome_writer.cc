@@ -235,10 +235,12 @@ MadeOutcome OutcomeWriter::Make(const queue::MessageView& message, uint32_t unit
   const absl::Time expires = ExpiryOf(message, row.destination(), policy, next_hops_);
   queue::JudgedAttempt judged = queue::JudgeAttempt(
       results, report.ended, report.postpones_expiry ? absl::InfiniteFuture() : expires,
-      row.attempts(), rule, luck);
+      row.attempts() - row.extra_attempts(), rule, luck);
   const bool by_rule = report.wait > absl::ZeroDuration();
   if (by_rule && judged.next_due != absl::InfiniteFuture()) {
-    judged.next_due = report.ended + report.wait;
+    judged.next_due = report.keeps_place
+                          ? std::min(absl::FromUnixMicros(row.due_us()), report.ended)
+                          : report.ended + report.wait;
   }
   command::AttemptOutcome& outcome = made.outcome;
   SetAttempt({message.queue_id, unit}, attempt, &outcome);

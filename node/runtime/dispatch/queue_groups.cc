@@ -11,6 +11,7 @@
 #include "node/outbound/suppression/send_check.h"
 #include "node/runtime/dispatch/attempt_judge.h"
 #include "node/runtime/dispatch/path_monitor.h"
+#include "node/runtime/dispatch/receiver_entry.h"
 #include "node/runtime/dispatch/source_entry.h"
 
 namespace holdfast::node {
@@ -27,6 +28,7 @@ ShareExchange::Options ShareOptionsOf(const QueueGroups::Options& options) {
   shares.boot_id = options.boot_id;
   shares.queue_groups = options.queue_groups;
   shares.permits.idle_lifetime = OpenAfterAttempt(options.attempts);
+  shares.permits.idle_timeout = options.attempts.idle_connection_timeout;
   shares.permits.behind_within = kQuickAttempt;
   shares.permits.turn = kTurnOfGroup;
   return shares;
@@ -99,9 +101,14 @@ void QueueGroups::MakePools(const AttemptEdges& edges) {
       parts_, options_.boot_id, edges.lanes.back().executor, *edges.connector, read_local});
   sources_ = std::make_unique<SourceEntry>(
       SourceEntry::Parts{parts_, *pools_, shares_.permits(), shares_.next_hops(), &logins_});
+  receivers_ = std::make_unique<ReceiverEntry>(ReceiverEntry::Parts{
+      parts_, shares_.permits(), shares_.next_hops(), pools_->holders(), parts_.leaders});
 }
 
-void QueueGroups::AddToBeat(peer_call::Beat* beat) const { pools_->holders().AddToBeat(beat); }
+void QueueGroups::AddToBeat(peer_call::Beat* beat) const {
+  pools_->holders().AddToBeat(beat);
+  receivers_->AddToBeat(beat);
+}
 
 void QueueGroups::MakePathMonitor() {
   paths_ = std::make_unique<PathMonitor>(PathMonitor::Parts{
@@ -123,10 +130,10 @@ void QueueGroups::MakeOutageService() {
 
 void QueueGroups::MakeDuties(Random& rng) {
   const DutyParts parts{
-      parts_,        parts_.host,    parts_.store,         parts_.metrics,    *runner_,
-      gate_,         suspects_gate_, parts_.notes,         shares_.permits(), shares_.next_hops(),
-      logins_,       *judge_,        parts_.next_queue_id, outages_.get(),    send_check_.get(),
-      sources_.get()};
+      parts_,         parts_.host,     parts_.store,         parts_.metrics,    *runner_,
+      gate_,          suspects_gate_,  parts_.notes,         shares_.permits(), shares_.next_hops(),
+      logins_,        *judge_,         parts_.next_queue_id, outages_.get(),    send_check_.get(),
+      sources_.get(), receivers_.get()};
   DutyOptions options;
   options.hostname = options_.hostname;
   options.node = options_.self;
@@ -187,6 +194,7 @@ void QueueGroups::AddDuties() {
   duties.AddTicked("limit_shares", apply, shares_);
   duties.AddTicked("provider_logins", apply, logins_, ProviderAuthGate::kTickInterval);
   duties.AddTicked("outbound_probes", apply, outbound_, OutboundMonitor::kTickInterval);
+  duties.AddTicked("receiver_limits", apply, *receivers_, ReceiverEntry::kTickInterval);
   duties.AddTicked("tunnels", apply, pools_->server());
   duties.AddTicked("ip_pools", apply, *pools_, Pools::kTickInterval);
   duties.AddTicked("delivery_paths", apply, *paths_, PathMonitor::kTickInterval);

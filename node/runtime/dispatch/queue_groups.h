@@ -132,7 +132,7 @@ class QueueGroups final : public IntentRecorder {
   const ProviderAuthGate& logins() const { return logins_; }
   OutboundMonitor& outbound() { return outbound_; }
   Pools& pools() { return *pools_; }
-  // Thread-safe. Announces the pool addresses that this node holds.
+  // Thread-safe. Announces the pool addresses that this node holds, and its use of receivers.
   void AddToBeat(peer_call::Beat* beat) const;
 
   // See AttemptRunner.
@@ -167,6 +167,7 @@ class QueueGroups final : public IntentRecorder {
   RecentSuccesses successes_;
   std::unique_ptr<Pools> pools_;
   std::unique_ptr<SourceEntry> sources_;
+  std::unique_ptr<ReceiverEntry> receivers_;
   std::unique_ptr<IntentRecorder> watch_;
   std::unique_ptr<AttemptRunner> runner_;
   std::unique_ptr<RouteFallbacks> fallbacks_;

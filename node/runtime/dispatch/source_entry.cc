@@ -279,6 +279,25 @@ void SourceEntry::BarStream(const Mail& mail, const SourceRequest& request,
   }
 }
 
+SourceSelector::Choice SourceEntry::Choose(const Mail& mail, const SourceRequest& request,
+                                           const command::SourceHistory& history,
+                                           const std::optional<smtp::IpAddress>& connected) {
+  const PoolSettings& pools = *mail.policy->settings().pools;
+  const std::optional<queue::Receiver> receiver = parts_.next_hops.ReceiverOf(
+      *mail.policy, mail.policy->RouteFor(mail.destination, mail.sender), mail.destination);
+  if (!receiver) return parts_.pools.selector().Choose(pools, request, history, connected);
+  const SourceSelector::Adaptive adaptive{parts_.permits.receivers(), *receiver,
+                                          parts_.level.Has(Feature::kAdaptiveLimits)};
+  SourceSelector::Choice choice =
+      parts_.pools.selector().Choose(pools, request, history, connected, &adaptive);
+  // In a short wait, the mail keeps its turn at the receiver.
+  choice.waits_for_receiver |= choice.wait < absl::Seconds(1);
+  if (choice.waits_for_receiver && !choice.usable.empty()) {
+    adaptive.limits.SetSources(*receiver, mail.stream, std::move(choice.usable));
+  }
+  return choice;
+}
+
 absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Source* source) {
   std::optional<SourceRequest> request = RequestFor(mail, site);
   if (!request) {
@@ -305,15 +324,14 @@ absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Sour
   const bool is_open = mail.slot.warm && slot.messages > 0 &&
                        slot.messages < mail.slot.messages_max && now - slot.since < kSourceTurnMax;
   SourceSelector::Choice choice =
-      parts_.pools.selector().Choose(*mail.policy->settings().pools, *request, source->history,
-                                     is_open ? std::optional(slot.ip) : std::nullopt);
+      Choose(mail, *request, source->history, is_open ? std::optional(slot.ip) : std::nullopt);
   if (choice.why.empty()) choice.why = login_refusal;
   if (blocking != nullptr) {
     choice.wait = std::max(blocking->Opens() - parts_.clock.Now(), kSourceBarMin);
     choice.why = format("{} is paused: {}", blocking->TargetText(), blocking->reason);
   }
   if (choice.wait > absl::ZeroDuration()) {
-    BarStream(mail, *request, choice);
+    if (!choice.waits_for_receiver || blocking != nullptr) BarStream(mail, *request, choice);
     return absl::ResourceExhaustedError(choice.why);
   }
   choice.source.history = std::move(source->history);
@@ -353,8 +371,16 @@ SourceFacts SourceEntry::Observe(const AttemptTask& task, const AttemptReport& r
   const bool stays = source.request.pool.empty() &&
                      std::all_of(report.outcomes.begin(), report.outcomes.end(), IsAboutWhatWeSend);
   if (is_wide || stays) verdict = SourceVerdict::kNeutral;
+  FoundRate rate;
+  if (const queue::ThrottleVerdict* const throttling = task.throttling()) {
+    if (throttling->wait && !is_wide && !report.feedback.delivered)
+      verdict = SourceVerdict::kThrottled;
+    const queue::AdaptiveLimit& limit =
+        parts_.permits.receivers().LimitOf(task.receiver->receiver, task.lease()->source);
+    rate = {limit.rate().rate(), limit.rate().full(), throttling->lowered_rate, limit.reply()};
+  }
   SourceSelector::Judgement judged = parts_.pools.selector().Judge(
-      *task.policy->settings().pools, source, source.history, verdict, reply);
+      *task.policy->settings().pools, source, source.history, verdict, reply, rate);
   source.outcome = std::move(judged.use);
   if (is_blocked) source.outcome->set_deferred(true);
   if (is_wide) return {.concerns_only_address = source.IsBound() && report.destination_failed};

@@ -90,6 +90,10 @@ class SourceEntry {
   // Keeps the scheduler from granting such mail during the choice's wait.
   void BarStream(const Mail& mail, const SourceRequest& request,
                  const SourceSelector::Choice& choice);
+  // Also tells the adaptive limits which addresses the stream has.
+  SourceSelector::Choice Choose(const Mail& mail, const SourceRequest& request,
+                                const command::SourceHistory& history,
+                                const std::optional<smtp::IpAddress>& connected);
   // kResourceExhausted: no address may send now.
   absl::Status Decide(const Mail& mail, const NextHopSite& site, Source* source);
 

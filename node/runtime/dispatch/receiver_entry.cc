@@ -1,0 +1,136 @@
+#include "node/runtime/dispatch/receiver_entry.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+#include "node/config/pool_settings.h"
+#include "node/outbound/pools/source.h"
+#include "node/replication/control/feature_level.h"
+#include "node/replication/peers/peers.h"
+
+namespace holdfast::node {
+namespace {
+
+constexpr size_t kReceiversPerBeatMax = 64;
+
+}  // namespace
+
+bool ReceiverEntry::Enter(AttemptTask& task, bool has_source, const TakeTurn& take_turn) {
+  const RouteSettings& route = task.policy->RouteFor(task.destination, task.mailer.sender);
+  std::optional<queue::Receiver> receiver =
+      parts_.next_hops.ReceiverOf(*task.policy, route, task.destination);
+  const Source* const source = task.source.get();
+  if (!receiver || (has_source && source != nullptr && !source->decided)) return has_source;
+  if (task.lease() != nullptr) {
+    if (task.lease()->receiver == receiver->id) return has_source;
+    Finish(task, {.begun = false});  // DNS has changed.
+    *task.receiver = {};
+  }
+  if (!take_turn(receiver->id) || !has_source) return false;
+  queue::ReceiverLimits& limits = parts_.permits.receivers();
+  const bool is_bound = source != nullptr && source->IsBound();
+  const std::string name = is_bound ? limits.SourceName(source->ip->ToString()) : "";
+  const bool has_room = task.tests_first_hop || limits.HasRoom(*receiver, name);
+  if (!has_room && is_bound && limits.LimitOf(*receiver, name).is_closed()) {
+    // Only this mail needs that address, so other mail goes first.
+    const absl::Duration wait = limits.LimitOf(*receiver, name).wait_until() - limits.now();
+    task.postponed_until = parts_.clock.Now() + std::max(wait, absl::Seconds(5));
+  } else if (!has_room || (source != nullptr && !source->is_shaped())) {
+    limits.SetSources(*receiver, task.mailer.subqueue.stream, {{name}});
+  }
+  if (!has_room) return false;
+  task.receiver->lease = limits.Begin(*receiver, name, {task.slot.number, task.slot.place});
+  task.receiver->receiver = *std::move(receiver);
+  if (task.lease()->close_first) parts_.permits.OnClosing(*task.lease()->close_first);
+  return true;
+}
+
+bool ReceiverEntry::Prepare(const std::shared_ptr<AttemptTask>& task, bool has_source,
+                            TakeTurn take_turn) {
+  task->receiver = std::make_shared<ReceiverUse>();
+  if (!Enter(*task, has_source, take_turn)) return false;
+  task->slot.warm &= task->lease() != nullptr && task->lease()->may_be_open;
+  task->slot.enter = [this, weak = std::weak_ptr(task), take_turn = std::move(take_turn),
+                      enter = std::move(task->slot.enter)](
+                         const NextHopSite& site, std::function<void(NextHopAnswer)> done) {
+    enter(site, [this, weak, take_turn, done = std::move(done)](NextHopAnswer answer) {
+      // An attempt that was stopped during its lookup has been reported already.
+      const std::shared_ptr<AttemptTask> asking = weak.lock();
+      const bool may_connect = asking != nullptr && !asking->receiver->is_returned &&
+                               Enter(*asking, answer.status.ok(), take_turn);
+      if (!may_connect && answer.status.ok()) {
+        answer.status = absl::ResourceExhaustedError("waits for the limit of its receiver");
+      }
+      done(std::move(answer));
+    });
+  };
+  return true;
+}
+
+void ReceiverEntry::Finish(const AttemptTask& task, queue::ReceiverFeedback feedback) {
+  if (task.receiver == nullptr || std::exchange(task.receiver->is_returned, true)) return;
+  const queue::ReceiverLease* const lease = task.lease();
+  if (lease == nullptr) return;
+  feedback.mailbox = std::hash<std::string>()(task.recipients.front().recipient.mailbox);
+  feedback.domain = std::hash<std::string>()(task.destination);
+  feedback.attempts = task.attempts_before;
+  feedback.extra_attempts = task.extra_attempts;
+  parts_.permits.Advance(parts_.clock.SinceBoot());
+  queue::ReceiverLimits& limits = parts_.permits.receivers();
+  task.receiver->verdict = limits.End(*lease, feedback);
+  if (!task.throttling()->lowered_rate) return;
+  const queue::AdaptiveLimit& limit = limits.LimitOf(task.receiver->receiver, lease->source);
+  const bool is_shaped = task.source && task.source->is_shaped();
+  Log(LogLevel::kWarn, "address_throttled",
+      {{"address", lease->source.empty() ? own_address_ : lease->source},
+       {"receiver", is_shaped ? task.source->request.receiver : task.receiver->receiver.name},
+       {"percent", static_cast<uint32_t>(100 * limit.rate().rate() / limit.rate().full())},
+       {"messages_per_minute", static_cast<uint32_t>(60 * limit.rate().rate())},
+       {"reason", limit.reply()}});
+}
+
+void ReceiverEntry::Reset(const std::string& destination, const std::string& sender) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const std::optional<queue::Receiver> receiver =
+      parts_.next_hops.ReceiverOf(*policy, policy->RouteFor(destination, sender), destination);
+  if (receiver) parts_.permits.ResetReceiver(receiver->id);
+}
+
+void ReceiverEntry::Tick() {
+  const std::shared_ptr<const AddressClaims> claims = parts_.holders.Current();
+  for (const auto& [ip, holders] : claims->own) {
+    if (std::ranges::count(holders, parts_.self, &AddressHolder::node) > 0)
+      own_address_ = ip.ToString();
+  }
+  std::vector<uint64_t> of_peers;
+  const std::vector<NodeId> peers = parts_.peers.peers();
+  queue::ReceiverLimits& limits = parts_.permits.receivers();
+  for (const NodeId peer : limits.size() > 0 ? peers : std::vector<NodeId>()) {
+    const std::optional<HeardBeat> heard = parts_.peers.beats().Of(peer);
+    if (!heard || parts_.clock.SinceBoot() - heard->heard > AddressHolders::kClaimLifetime)
+      continue;
+    const auto& usage = heard->beat.receiver_usage();
+    of_peers.insert(of_peers.end(), usage.begin(), usage.end());
+  }
+  limits.SetPeerUsage(own_address_, of_peers);
+  if (!parts_.level.Has(Feature::kAdaptiveLimits)) return;
+
+  size_t addresses = peers.size() + 1;
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  if (const PoolSettings* const pools = policy->settings().pools.get()) {
+    for (const auto& [name, pool] : pools->by_name) addresses += pool.addresses.size();
+  }
+  if (parts_.next_hops.source_addresses() == 0) limits.OnPolicy();
+  parts_.next_hops.SetSourceAddresses(static_cast<uint32_t>(addresses));
+  parts_.leaders.SetSpreads(limits.HasBacklog());
+  MutexLock lock(mutex_);
+  usage_ = limits.Usage(kReceiversPerBeatMax);
+}
+
+void ReceiverEntry::AddToBeat(peer_call::Beat* beat) const {
+  MutexLock lock(mutex_);
+  beat->mutable_receiver_usage()->Add(usage_.begin(), usage_.end());
+}
+
+}  // namespace holdfast::node

@@ -1,0 +1,59 @@
+// node/runtime/dispatch/receiver_entry.h
+// ReceiverEntry keeps attempts within the adaptive limits of their receivers
+// (queue/schedule/receiver_limits.h), and reports their results there. It also exchanges with the
+// other nodes which addresses are in use where, and spreads new mail over all groups while this
+// node's address cannot keep up.
+// Threads:  owned by the apply context; AddToBeat() is thread-safe.
+// Lifetime: everything in Parts outlives it, and it outlives the attempts.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/mutex.h"
+#include "node/outbound/delivery/attempt.h"
+#include "node/outbound/limits/next_hops.h"
+#include "node/outbound/pools/address_holders.h"
+#include "node/replication/env/node_env.h"
+#include "node/replication/groups/leader_table.h"
+#include "queue/schedule/attempt_permits.h"
+
+namespace holdfast::node {
+
+class ReceiverEntry {
+ public:
+  struct Parts : NodeEnv {
+    queue::AttemptPermits& permits;
+    NextHops& next_hops;
+    AddressHolders& holders;
+    LeaderTable& leaders;
+  };
+  explicit ReceiverEntry(const Parts& parts) : parts_(parts) {}
+
+  // As Scheduler::EnterReceiver() for the attempt.
+  using TakeTurn = std::function<bool(const std::string& receiver)>;
+  // Takes the lease now if the receiver is known, and otherwise when the attempt has looked up its
+  // hosts. Call after SourceEntry::Prepare(), with its result. False: the attempt must not begin.
+  bool Prepare(const std::shared_ptr<AttemptTask>& task, bool has_source, TakeTurn take_turn);
+  // Returns the lease and sets the task's verdict. Only the first call counts.
+  void Finish(const AttemptTask& task, queue::ReceiverFeedback feedback);
+  // An operator has asked for attempts of this sender's mail.
+  void Reset(const std::string& destination, const std::string& sender);
+
+  static constexpr absl::Duration kTickInterval = absl::Milliseconds(250);
+  void Tick();
+  void AddToBeat(peer_call::Beat* beat) const;
+
+ private:
+  bool Enter(AttemptTask& task, bool has_source, const TakeTurn& take_turn);
+
+  const Parts parts_;
+  std::string own_address_;
+  mutable Mutex mutex_;
+  std::vector<uint64_t> usage_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace holdfast::node

@@ -1,0 +1,156 @@
+#include "queue/schedule/adaptive_limit.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace holdfast::queue {
+namespace {
+
+constexpr uint32_t kFirstConnections = 2;
+constexpr uint32_t kFirstConfiguredConnections = 20;
+// Under the default ceiling, growth slows here: a rate limit refuses all messages under way.
+constexpr uint32_t kSlowStartEnd = 10;
+// In deliveries on each connection.
+constexpr uint32_t kRoundsPerIncrease = 2;
+constexpr uint32_t kRoundsBeforeRetest = 25;
+constexpr uint32_t kRetestDoublingsMax = 2;
+
+constexpr absl::Duration kFirstWait = absl::Seconds(2);
+constexpr absl::Duration kWaitBesidePeerMax = absl::Seconds(16);
+constexpr absl::Duration kProbeTimeMax = absl::Seconds(30);
+constexpr absl::Duration kWorkedWithin = absl::Minutes(1);
+constexpr size_t kMailboxesToClose = 3;
+constexpr uint32_t kRoundsOfCostlyClosure = 3;
+constexpr uint32_t kRoundsOfLongClosure = 6;
+// Until then, other nodes compare their view of an unavailable receiver with ours.
+constexpr uint32_t kRoundsAsPathFailure = 3;
+// A message's own waits, in case the refusals are about it.
+constexpr absl::Duration kMessageWaits[] = {{}, absl::Seconds(3), absl::Seconds(30)};
+
+}  // namespace
+
+AdaptiveLimit::AdaptiveLimit(const Receiver& receiver)
+    : connections_(receiver.is_configured ? kFirstConfiguredConnections : kFirstConnections) {}
+
+void AdaptiveLimit::Reset(const Receiver& receiver) {
+  AdaptiveLimit fresh(receiver);
+  fresh.rate_ = rate_;
+  fresh.rate_.Remove();
+  *this = std::move(fresh);
+}
+
+uint32_t AdaptiveLimit::Messages(absl::Duration now) {
+  if (rounds_ == 0) return rate_.Available(now);
+  if (now < wait_until_ || now < probe_began_ + kProbeTimeMax) return 0;
+  return is_closed() ? 1 : std::min(rate_.Available(now), 1u);
+}
+
+void AdaptiveLimit::OnBegin(absl::Duration now) {
+  if (!is_closed()) rate_.Take();
+  if (rounds_ > 0) probe_began_ = now;
+}
+
+void AdaptiveLimit::GrowConnections(const Receiver& receiver, uint32_t busy) {
+  if (connections_ >= receiver.connections_max) return;
+  const bool has_ceiling = receiver.connections_max != Receiver::kNoCeiling;
+  const uint32_t slow_start_end = has_connection_limit() ? refused_above_
+                                  : has_ceiling          ? kSlowStartEnd
+                                                         : Receiver::kNoCeiling;
+  if (connections_ < slow_start_end) {
+    // It stays ahead of a configured limit, so that attempts can queue behind running ones.
+    if (busy * (has_ceiling ? 1 : 2) >= connections_) ++connections_;
+    return;
+  }
+  if (busy < connections_) return;
+  const uint32_t rounds = connections_ == refused_above_ ? kRoundsBeforeRetest << failed_increases_
+                                                         : kRoundsPerIncrease;
+  if (++credit_ < rounds * std::max(connections_, 2u)) return;
+  credit_ = 0;
+  ++connections_;
+}
+
+void AdaptiveLimit::LowerConnections(const Deferral& deferral, uint32_t working) {
+  if (working >= connections_ && has_connection_limit()) return;
+  failed_increases_ =
+      working == refused_above_ ? std::min(failed_increases_ + 1, kRetestDoublingsMax) : 0;
+  connections_ = refused_above_ = std::min(working, connections_);
+  refusal_signature_ = deferral.signature;
+  credit_ = 0;
+}
+
+void AdaptiveLimit::OnDelivery(const Receiver& receiver, const Load& load, absl::Duration now) {
+  last_delivery_ = now;
+  rate_.OnDelivery(load.began, now);
+  // An attempt from before the refusal does not show that the receiver accepts mail again.
+  if (load.began <= round_began_) return;
+  if (rounds_ == 0) return GrowConnections(receiver, load.busy);
+  if (is_closed()) connections_ = std::min(connections_, kFirstConnections);
+  was_closed_ = rounds_ >= kRoundsOfLongClosure;
+  if (rounds_ >= kRoundsOfCostlyClosure) rate_.GrowSlowly();
+  if (was_closed_) rate_.Restart(now);
+  rounds_ = 0;
+  refused_mailboxes_.clear();
+}
+
+void AdaptiveLimit::Slow(const Receiver& receiver, const ReceiverFeedback& feedback,
+                         const Load& load, absl::Duration now, ThrottleVerdict* verdict) {
+  const bool is_greeting = feedback.deferral->stage == Deferral::Stage::kGreeting;
+  RememberLatest(feedback.mailbox, kMailboxesToClose, &refused_mailboxes_);
+  if (load.began <= round_began_) return;
+  const bool concerns_all = is_greeting || refused_mailboxes_.size() == kMailboxesToClose;
+  if (rounds_ == 0 &&
+      classifier_.Refutes(feedback, rate_.rate(), std::exchange(was_closed_, false), now)) {
+    rate_.Remove();
+    verdict->kind = Throttling::kNone;
+    return;
+  }
+  if (!concerns_all && feedback.attempts >= 2) return;
+  const bool is_about_rate = verdict->kind == Throttling::kRate && !is_greeting;
+  if (rounds_ == 0 && (is_about_rate || now - last_delivery_ < kWorkedWithin)) {
+    rate_.Lower(receiver.recovery_interval, now);
+    verdict->lowered_rate = true;
+  }
+  if (rounds_ == 0 || concerns_all) ++rounds_;
+  round_began_ = now;
+  absl::Duration wait = std::min(kFirstWait * (1 << std::min(rounds_ - 1, 20u)), receiver.wait_max);
+  if (load.works_for_peer) wait = std::min(wait, kWaitBesidePeerMax);
+  wait_until_ = now + wait;
+}
+
+ThrottleVerdict AdaptiveLimit::OnEnd(const Receiver& receiver, const ReceiverFeedback& feedback,
+                                     const Load& load, absl::Duration now) {
+  if (load.began >= probe_began_) probe_began_ = -absl::InfiniteDuration();
+  if (!feedback.begun) rate_.GiveBack();
+  const bool has_worked = load.works_for_peer || now - last_delivery_ < kWorkedWithin;
+  if (feedback.delivered) {
+    classifier_.OnDelivery(feedback);
+    OnDelivery(receiver, load, now);
+  }
+  if (!feedback.deferral) return {};
+  const Deferral& deferral = *feedback.deferral;
+  ThrottleVerdict verdict{classifier_.Classify(
+      feedback, {receiver.is_configured, load.others_open > 0 && !is_closed(), has_worked, now})};
+  if (verdict.kind == Throttling::kConnections) {
+    LowerConnections(deferral, load.others_open);
+  } else if (deferral.signature == refusal_signature_) {
+    refused_above_ = 0;  // The same reply comes without other connections, so it was no such limit.
+  }
+  if (verdict.kind == Throttling::kRate || verdict.kind == Throttling::kUnavailable) {
+    Slow(receiver, feedback, load, now, &verdict);
+  }
+  if (verdict.kind == Throttling::kNone) return verdict;
+  reply_ = deferral.text;
+  verdict.may_be_path_failure = verdict.kind == Throttling::kUnavailable && !load.works_for_peer &&
+                                rounds_ <= kRoundsAsPathFailure && (!has_worked || is_closed());
+  if (verdict.may_be_path_failure && !has_worked) return verdict;
+  if (deferral.stage == Deferral::Stage::kGreeting) {
+    verdict.wait = absl::ZeroDuration();
+  } else if (feedback.extra_attempts < std::size(kMessageWaits)) {
+    verdict.wait = kMessageWaits[feedback.extra_attempts];
+  } else if (is_closed()) {
+    verdict.wait = kMessageWaits[std::size(kMessageWaits) - 1];
+  }
+  return verdict;
+}
+
+}  // namespace holdfast::queue

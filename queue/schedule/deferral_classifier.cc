@@ -1,0 +1,149 @@
+#include "queue/schedule/deferral_classifier.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace holdfast::queue {
+namespace {
+
+constexpr size_t kDomainsRemembered = 16;
+constexpr size_t kWidespreadMailboxes = 3;
+// Deferrals with more deliveries between them are not widespread.
+constexpr uint64_t kWidespreadGap = 25;
+constexpr int kFallingRoundsToRefute = 7;
+constexpr int kRefusedRepeatsToRefute = 2;
+constexpr double kDeferredPartAttempts = 50;
+// A refuted reply counts again when it also takes this part of the mail that was accepted.
+constexpr double kFurtherDeferredPart = 0.35;
+constexpr absl::Duration kConclusionLifetime = absl::Hours(1);
+
+}  // namespace
+
+bool RememberLatest(uint64_t value, size_t size_max, std::vector<uint64_t>* latest) {
+  const bool was_there = std::erase(*latest, value) > 0;
+  if (latest->size() >= size_max) latest->erase(latest->begin());
+  latest->push_back(value);
+  return was_there;
+}
+
+void DeferralClassifier::CountFirstAttempt(bool is_deferred) {
+  const double count = is_deferred ? 1 : 0;
+  deferred_part_ += (count - deferred_part_) / kDeferredPartAttempts;
+  if (rate_signature_ == 0 || rate_signature_ != suspect_signature_) return;
+  slowed_attempts_ += 1;
+  slowed_deferrals_ += count;
+}
+
+void DeferralClassifier::OnDelivery(const ReceiverFeedback& feedback) {
+  longest_session_ = std::max(longest_session_, feedback.messages);
+  if (feedback.messages > ended_after_) ended_in_a_row_ = 0;
+  if (feedback.attempts == 0) {
+    ++first_deliveries_;
+    CountFirstAttempt(false);
+  } else if (feedback.attempts == feedback.extra_attempts) {
+    trial_.refused_repeats = std::max(trial_.refused_repeats - 1, -kRefusedRepeatsToRefute);
+  }
+  RememberLatest(feedback.domain, kDomainsRemembered, &served_domains_);
+  std::erase(deferred_domains_, feedback.domain);
+}
+
+bool DeferralClassifier::IsMessageLimit(const Deferral& deferral, absl::Duration now) {
+  if (deferral.messages_before == 0 || deferral.was_repeated) return false;
+  if (!deferral.ends_session && deferral.words != Deferral::Words::kLimit) return false;
+  if (std::exchange(ended_after_, deferral.messages_before) != ended_after_) ended_in_a_row_ = 0;
+  const bool is_longest = ended_after_ >= longest_session_ && deferral.ends_session &&
+                          deferral.signature != rate_signature_;
+  // One such reply may also be a timeout or a restart.
+  if (++ended_in_a_row_ < (is_longest ? 2 : 4)) return is_longest;
+  longest_session_ = messages_max_ = ended_after_;
+  messages_max_until_ = now + kConclusionLifetime;
+  return true;
+}
+
+// Anybody can name a receiver's hosts in the MX records of a domain that it does not serve.
+bool DeferralClassifier::ConcernsOneDomain(const ReceiverFeedback& feedback) {
+  if (feedback.deferral->stage != Deferral::Stage::kLater || served_domains_.empty() ||
+      std::ranges::count(served_domains_, feedback.domain) > 0 || feedback.attempts > 0) {
+    return false;
+  }
+  return RememberLatest(feedback.domain, kDomainsRemembered, &deferred_domains_);
+}
+
+bool DeferralClassifier::IsWidespread(const ReceiverFeedback& feedback,
+                                      const Circumstances& around) {
+  const uint64_t signature = feedback.deferral->signature;
+  if (signature == refuted_signature_ && around.now < refuted_until_) {
+    const double usual = (slowed_deferrals_ + 1) / (slowed_attempts_ + 1);
+    if (deferred_part_ <= usual + (1 - usual) * kFurtherDeferredPart) return false;
+  }
+  if (!around.has_worked || first_deliveries_ == 0 || feedback.attempts > 0) return false;
+  const uint64_t gap = first_deliveries_ - std::exchange(suspect_position_, first_deliveries_);
+  if (std::exchange(suspect_signature_, signature) != signature || gap > kWidespreadGap) {
+    suspect_mailboxes_.clear();
+  }
+  RememberLatest(feedback.mailbox, kWidespreadMailboxes, &suspect_mailboxes_);
+  return suspect_mailboxes_.size() == kWidespreadMailboxes;
+}
+
+Throttling DeferralClassifier::Classify(const ReceiverFeedback& feedback,
+                                        const Circumstances& around) {
+  const Deferral& deferral = *feedback.deferral;
+  const bool is_known_rate = deferral.signature == rate_signature_;
+  const bool is_limit = is_known_rate || deferral.words == Deferral::Words::kLimit;
+  const bool is_greeting = deferral.stage == Deferral::Stage::kGreeting;
+  const bool is_first_mail =
+      deferral.stage == Deferral::Stage::kMail && deferral.messages_before == 0;
+  const bool is_early = is_greeting || (is_first_mail && (deferral.ends_session || is_limit));
+  if (IsMessageLimit(deferral, around.now)) return Throttling::kMessagesPerConnection;
+  if (is_early && around.has_other_connections && !is_known_rate &&
+      (around.has_worked || deferral.words != Deferral::Words::kOther)) {
+    return Throttling::kConnections;
+  }
+  if (deferral.words == Deferral::Words::kOther) return Throttling::kNone;
+  if (feedback.attempts == 0) CountFirstAttempt(true);
+  if (!around.is_configured && ConcernsOneDomain(feedback)) {
+    return is_limit ? Throttling::kOneDomain : Throttling::kNone;
+  }
+  // The backoff of an unreachable host deals with the outage of a smarthost or primary.
+  const bool refuses_session = (is_greeting || deferral.ends_session) && !feedback.delivered;
+  if (!is_limit && refuses_session && !around.is_configured) {
+    if (is_early || !around.has_worked) return Throttling::kUnavailable;
+  } else if (!is_limit && (is_early || !IsWidespread(feedback, around))) {
+    return Throttling::kNone;
+  }
+  // Behind NAT, other nodes may have all connections: an early refusal is not always about rate.
+  if (is_early) return Throttling::kRate;
+  // Sessions that began together also reach a rate limit together.
+  if (!is_known_rate && messages_max_until_ - around.now > kConclusionLifetime - absl::Seconds(5)) {
+    messages_max_until_ = around.now;
+  }
+  rate_signature_ = deferral.signature;
+  return Throttling::kRate;
+}
+
+bool DeferralClassifier::Refutes(const ReceiverFeedback& feedback, double rate, bool was_closed,
+                                 absl::Duration now) {
+  const Deferral& deferral = *feedback.deferral;
+  if (deferral.words == Deferral::Words::kLimit || deferral.signature != suspect_signature_)
+    return false;
+  const bool accepts_only_retries =
+      std::exchange(trial_.round_position, first_deliveries_) == first_deliveries_ && was_closed;
+  if (feedback.attempts >= 2) {
+    ++trial_.refused_repeats;
+  } else if (rate <= std::exchange(trial_.round_rate, rate)) {
+    ++trial_.falling_rounds;
+  } else {
+    trial_.falling_rounds = std::max(trial_.falling_rounds - 2, 0);
+  }
+  if (trial_.refused_repeats < kRefusedRepeatsToRefute &&
+      trial_.falling_rounds < kFallingRoundsToRefute && !accepts_only_retries) {
+    return false;
+  }
+  trial_ = {};
+  deferred_part_ = 0;
+  refuted_signature_ = std::exchange(rate_signature_, 0);
+  refuted_until_ = now + kConclusionLifetime;
+  return true;
+}
+
+}  // namespace holdfast::queue

@@ -1,0 +1,87 @@
+// queue/schedule/deferral_classifier.h
+// DeferralClassifier decides from its circumstances what a temporary refusal means for one source
+// address at one receiver, because receivers word their limits freely.
+//
+//   The greeting or a session's first MAIL, while other connections are open   connections
+//   A 421 after as many messages as any connection has carried                 messages on one
+//   Words about a limit, or a 421 soon after a delivery                        rate
+//   The same unknown reply for several mailboxes, amid deliveries              rate, until refuted
+//
+// The last is refuted if the reply stays with the same messages, as with greylisting, or comes at
+// ever lower rates. It is then ignored, unless it becomes much more frequent than while mail was slow.
+// Threads: as its owner; pure. Times are since boot.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstdint>
+#include <vector>
+
+#include "queue/schedule/receiver_types.h"
+
+namespace holdfast::queue {
+
+class DeferralClassifier {
+ public:
+  struct Circumstances {
+    bool is_configured = false;
+    bool has_other_connections = false;
+    bool has_worked =
+        false;  // The receiver has accepted mail from this address in the last minute.
+    absl::Duration now = {};
+  };
+
+  void OnDelivery(const ReceiverFeedback& feedback);
+  // `feedback` has a deferral.
+  Throttling Classify(const ReceiverFeedback& feedback, const Circumstances& around);
+  // Call for the first refusal of each round of kRate, with the rate in force. True: the reply is
+  // not about rate after all. `was_closed`: the round before ended after a long time.
+  bool Refutes(const ReceiverFeedback& feedback, double rate, bool was_closed, absl::Duration now);
+
+  // Of the reply that is known to be about rate; 0: none.
+  uint64_t rate_signature() const { return rate_signature_; }
+  // The receiver's limit of messages on one connection, or UINT32_MAX.
+  uint32_t MessagesMax(absl::Duration now) const {
+    return now < messages_max_until_ ? messages_max_ : UINT32_MAX;
+  }
+
+ private:
+  bool IsMessageLimit(const Deferral& deferral, absl::Duration now);
+  bool ConcernsOneDomain(const ReceiverFeedback& feedback);
+  void CountFirstAttempt(bool is_deferred);
+  bool IsWidespread(const ReceiverFeedback& feedback, const Circumstances& around);
+
+  uint64_t rate_signature_ = 0;
+  uint32_t longest_session_ = 0;  // In messages.
+  uint32_t ended_after_ = 0;      // The same for the last sessions that the receiver ended.
+  uint32_t ended_in_a_row_ = 0;
+  uint32_t messages_max_ = 0;
+  absl::Duration messages_max_until_ = -absl::InfiniteDuration();
+  // The latest domains with a delivery, and with deferrals but no delivery.
+  std::vector<uint64_t> served_domains_;
+  std::vector<uint64_t> deferred_domains_;
+
+  // Unknown replies. Positions are values of `first_deliveries_`.
+  uint64_t first_deliveries_ = 0;  // Greylisting accepts only retries, so these do not count.
+  uint64_t suspect_signature_ = 0;
+  uint64_t suspect_position_ = 0;
+  std::vector<uint64_t> suspect_mailboxes_;
+  double deferred_part_ = 0;  // Of the latest first attempts.
+  // While mail is slowed for such a reply.
+  struct Trial {
+    uint64_t round_position = 0;
+    double round_rate = 0;
+    int falling_rounds = 0;
+    int refused_repeats = 0;  // Less those that were accepted.
+  };
+  Trial trial_;
+  double slowed_attempts_ = 0;
+  double slowed_deferrals_ = 0;
+  uint64_t refuted_signature_ = 0;
+  absl::Duration refuted_until_ = -absl::InfiniteDuration();
+};
+
+// Moves `value` to the end of `latest`, which keeps `size_max`. Returns whether it was there.
+bool RememberLatest(uint64_t value, size_t size_max, std::vector<uint64_t>* latest);
+
+}  // namespace holdfast::queue
