@@ -75,6 +75,8 @@ READ_PAST = {
     "holdfast.peer_call.Hello: field 60": "the origin of a store: an older node compares only incarnations",
     "holdfast.peer_call.Request: field 300": "a comparison of logs: an older node refuses it, which proves nothing",
     "holdfast.peer_call.Answer: field 300": "the answer, to those who asked",
+    "holdfast.peer_call.Request: field 310": "delivery rates: an older node refuses it, and no end is estimated",
+    "holdfast.peer_call.Answer: field 310": "the answer, to those who asked",
     **{f"holdfast.peer_call.Probe: field {number}": "how far a probe got: an older node reads `reached`"
        for number in range(5, 11)},
 }

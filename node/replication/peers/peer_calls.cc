@@ -200,6 +200,7 @@ absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
     case peer_call::Request::kInspect:
     case peer_call::Request::kFigures:
     case peer_call::Request::kExplain:
+    case peer_call::Request::kPace:
     case peer_call::Request::kHistoryPart:
       return request;
     case peer_call::Request::kForward:
@@ -274,6 +275,7 @@ absl::StatusOr<peer_call::Answer> DecodeAnswer(std::string_view bytes) {
     case peer_call::Answer::kInspect:
     case peer_call::Answer::kFigures:
     case peer_call::Answer::kExplain:
+    case peer_call::Answer::kPace:
     case peer_call::Answer::kHistoryPart:
       return answer;
     case peer_call::Answer::KIND_NOT_SET:
