@@ -317,6 +317,38 @@ void DiagnoseDomain(const DomainReport& report, bool with_passes, Diagnosis* out
   }
 }
 
+void DiagnoseStartingLimit(const queue::LimitKey& key, const queue::DestinationLimits& limits,
+                           Diagnosis* out) {
+  constexpr std::pair<std::string_view, int> kWritten[] = {{".google.com", 5},
+                                                           {".googlemail.com", 5},
+                                                           {".olc.protection.outlook.com", 5},
+                                                           {".mail.protection.outlook.com", 5},
+                                                           {".mx.microsoft", 5},
+                                                           {".yahoodns.net", 10},
+                                                           {".icloud.com", 10},
+                                                           {".orange.fr", 2},
+                                                           {".gmx.net", 4},
+                                                           {".web.de", 4},
+                                                           {".mimecast.com", 10}};
+  const int connections = static_cast<int>(limits.concurrency_max);
+  const bool is_general = connections == 10 && limits.messages_per_connection_max == 50;
+  std::string setting = is_general ? "connections_per_destination_max: 10 in `limits`" : "";
+  for (const auto& [host, written] : kWritten) {
+    // Release 0.3.0 wrote 10 where later ones wrote 5.
+    if (key.name() != host || (connections != written && !(written == 5 && is_general))) continue;
+    setting = format("connections_max: {} of the next hop {}", connections, host);
+  }
+  if (setting.empty() || limits.per_address) return;
+  out->Add("cluster",
+           {Verdict::kWarn,
+            "policy",
+            format("mail waits for {}, a starting limit of an earlier `holdfast setup` that counts "
+                   "for the whole cluster; remove it, and connections adapt to each receiver",
+                   setting),
+            {}},
+           "holdfast policy edit");
+}
+
 void DiagnoseBackup(uint64_t node_id, const BackupHealth& backup, absl::Time now, Diagnosis* out) {
   Finding finding{Verdict::kOk, "backup", "the first nightly backup is not due yet", {}};
   if (!backup.enabled) {

@@ -21,6 +21,8 @@
 #include "proto/doctor.pb.h"
 #include "proto/overview.pb.h"
 #include "proto/peer_call.pb.h"
+#include "queue/schedule/limit_key.h"
+#include "queue/schedule/scheduler_types.h"
 
 namespace holdfast::node {
 
@@ -70,6 +72,10 @@ void DiagnoseNames(const std::vector<MemberFacts>& members, const ClusterIdentit
 void DiagnoseDomain(const DomainReport& report, bool with_passes, Diagnosis* out);
 
 void DiagnoseBackup(uint64_t node_id, const BackupHealth& backup, absl::Time now, Diagnosis* out);
+
+// Call for a connection limit that mail waits for. Warns if `setup` wrote it before 0.6.0.
+void DiagnoseStartingLimit(const queue::LimitKey& key, const queue::DestinationLimits& limits,
+                           Diagnosis* out);
 
 struct PortProbe {
   SocketAddress address;

@@ -44,6 +44,16 @@ class FindingsTest : public ::testing::Test {
   Diagnosis found_;
 };
 
+TEST_F(FindingsTest, OnlyTheStartingLimitsOfSetupAreNamed) {
+  queue::DestinationLimits limits;
+  limits.concurrency_max = 5;
+  DiagnoseStartingLimit(queue::LimitKey::NextHop(".google.com"), limits, &found_);
+  EXPECT_EQ(Take(), "warn policy cluster;");
+  limits.concurrency_max = 6;
+  DiagnoseStartingLimit(queue::LimitKey::NextHop(".google.com"), limits, &found_);
+  EXPECT_EQ(Take(), "");
+}
+
 TEST_F(FindingsTest, NodesThatDiffer) {
   EXPECT_EQ(Compare(Member(3)), "");
   EXPECT_EQ(Compare(Member(3, ListenerTls::kNone)), "fail TLS node 3;");

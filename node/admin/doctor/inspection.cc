@@ -15,6 +15,8 @@ namespace {
 
 // Three hosts that do not answer take 30 seconds.
 constexpr absl::Duration kOutboundTimeout = absl::Seconds(35);
+constexpr absl::Duration kLimitViewsTimeout = absl::Seconds(2);
+constexpr size_t kLimitViewsMax = 1000;
 
 void InspectOldDevices(uint64_t node, const ListenerSettings& listener, Diagnosis* out) {
   const auto add = [&](std::string_view what, std::string_view field) {
@@ -46,6 +48,18 @@ void InspectPeerAddresses(const admin::ClusterStatusResponse& cluster, Diagnosis
                      cluster.node_id(), peer.address()),
               {}},
              "holdfast export");
+  }
+}
+
+void InspectConnectionLimits(const Doctor::Parts& parts, Diagnosis* out) {
+  const auto views = Ask(parts.apply, kLimitViewsTimeout, [&shares = parts.queues.shares()] {
+    return shares.Views(kLimitViewsMax);
+  });
+  if (!views) return;
+  for (const ShareExchange::View& view : *views) {
+    if (view.demand.wanted.connections > view.allowed.connections) {
+      DiagnoseStartingLimit(view.key, view.limits, out);
+    }
   }
 }
 
@@ -86,6 +100,7 @@ void Doctor::Inspect(const std::string& destination, Diagnosis* out) const {
   if (parts_.settings.store_only) return;
   InspectCertificates(out);
   for (const ListenerSettings& one : parts_.settings.listeners) InspectOldDevices(self_, one, out);
+  InspectConnectionLimits(parts_, out);
   InspectNextMember(out);
   if (!destination.empty()) InspectOutbound(destination, out);
 }

@@ -21,6 +21,7 @@ constexpr uint64_t kMany = 10;
 constexpr absl::Duration kLong = absl::Minutes(15);
 // Greylisting has ended by then, also with long retry intervals.
 constexpr absl::Duration kVeryLong = absl::Hours(1);
+constexpr absl::Duration kThrottledLong = absl::Minutes(3);
 constexpr size_t kConcernsMax = 10;
 
 // kNextHop: the concern about its next hop covers it.
@@ -123,6 +124,14 @@ Outages FindOutages(const std::vector<DestinationFacts>& all, uint64_t few, absl
   return outages;
 }
 
+// It accepted mail earlier, and has only throttled for minutes.
+bool HasClosed(const DestinationFacts& one, absl::Time now) {
+  if (one.last_final == absl::InfinitePast()) return false;
+  if (std::max(one.last_final, one.oldest) > now - kThrottledLong) return false;
+  return smtp::RecordedReply(one.deferral.text).code == 421 ||
+         MeaningAt(one, one.deferral.text).cause == smtp::ReplyCause::kRate;
+}
+
 DestinationVerdict Judge(const DestinationFacts& one, uint64_t few, absl::Time now) {
   // Pauses, primaries and refused logins have concerns of their own.
   if (one.paused_until > now || one.primary_is_down) return {Trouble::kNone, admin::ATTENTION};
@@ -135,6 +144,7 @@ DestinationVerdict Judge(const DestinationFacts& one, uint64_t few, absl::Time n
       !one.deferral.text.empty() || hour.deferred > 0 || !one.held_up.empty() || age >= kLong;
   const bool many = one.waiting >= kMany;
   if (waits && NeedsRepair(one)) return {Trouble::kStuck, admin::ATTENTION};
+  if (waits && many && HasClosed(one, now)) return {Trouble::kStuck, admin::ATTENTION};
   if (waits && failed && hour.delivered == 0 && (many || (age >= kLong && one.waiting >= few)) &&
       (age >= kVeryLong || !IsGreylisting(one))) {
     return {Trouble::kStuck, admin::ATTENTION};

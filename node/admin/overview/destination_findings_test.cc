@@ -52,6 +52,15 @@ TEST(DestinationFindingsTest, SaysWhatWaitsSinceWhenAndWhy) {
   EXPECT_EQ(response.destinations(1).mood(), admin::WELL);
 }
 
+TEST(DestinationFindingsTest, AReceiverThatOnlyThrottlesIsReportedAfterMinutes) {
+  DestinationFacts facts =
+      Waits("big.test", 50, absl::Minutes(9), {.delivered = 500}, "421 4.7.0 Not now");
+  facts.last_final = kFindingTime - absl::Minutes(1);
+  EXPECT_EQ(Look({facts}).concerns_size(), 0);
+  facts.last_final = kFindingTime - absl::Minutes(4);
+  EXPECT_EQ(Look({facts}).concerns_size(), 1);
+}
+
 TEST(DestinationFindingsTest, OneDeferralNeedsNoAttention) {
   EXPECT_EQ(Look({Waits("grey.test", 1, absl::Minutes(3), {.deferred = 1})}).concerns_size(), 0);
 }

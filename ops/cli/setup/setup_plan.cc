@@ -199,7 +199,7 @@ std::string PolicyText(const SetupAnswers& answers) {
   if (answers.role == "bulk") {
     text +=
         "\n"
-        "limits { connections_per_destination_max: 10 messages_per_connection_max: 50 }\n"
+        "limits { messages_per_connection_max: 50 }\n"
         "# Bulk mail is soon out of date.\n"
         "retry { waits: \"5m\" waits: \"15m\" waits: \"1h\" expiry: \"2d\" }\n";
     // Like the recipient delimiter, they need feature level 3, which an older policy may lack.
