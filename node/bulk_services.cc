@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "node/admin/explain/mailing_estimator.h"
 #include "node/admin/services/api_key_service.h"
 #include "node/admin/services/mailing_service.h"
 #include "node/admin/services/pool_service.h"
@@ -11,6 +12,7 @@
 #include "node/bulk/mailing/mailing_routes.h"
 #include "node/http/compat/provider_routes.h"
 #include "node/open_files.h"
+#include "node/outbound/pools/pools.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/outbound/suppression/suppression_routes.h"
 #include "node/outbound/suppression/unsubscribe_routes.h"
@@ -64,12 +66,16 @@ void BulkServices::Start() {
       SuppressionFrontend::Parts{env, node_.relay->tables(), *node_.records, node_.secret_keys,
                                  [this] { return state_.health.MayStamp(); }, may_grow});
   node_.relay->queues().send_check()->SetKeys(&suppression_->keys());
+  QueueGroups& queues = node_.relay->queues();
+  const auto estimator = std::make_shared<MailingEstimator>(
+      MailingEstimator::Parts{env, queues.shares(), queues.pools().holders()});
   mailings_ = node_.shutdown.Make<Mailings>(
       StopPhase::kSubmitters,
-      MailingParts{env, FreshRowsOf(env), *node_.store, node_.limits.rates(),
-                   node_.domains->checks(), node_.relay->tables().reader(),
-                   [this] { return node_.relay->submit().NextQueueId(); },
-                   [this] { return node_.LacksPort(peer_call::Port::API); }});
+      MailingParts{
+          env, FreshRowsOf(env), *node_.store, node_.limits.rates(), node_.domains->checks(),
+          node_.relay->tables().reader(), [this] { return node_.relay->submit().NextQueueId(); },
+          [this] { return node_.LacksPort(peer_call::Port::API); },
+          [estimator](const queue::MailingStatus& status) { return estimator->Estimate(status); }});
   // Ends a check for which a mailing's warnings wait.
   node_.shutdown.Add(StopPhase::kSubmitters, [this] { node_.domains->checks().Stop(); });
   feedback_ = node_.shutdown.Make<FeedbackServices>(

@@ -14,6 +14,7 @@
 #include "node/admin/core/peer_findings.h"
 #include "node/admin/core/queue_handlers.h"
 #include "node/admin/explain/delay_reasons.h"
+#include "node/admin/explain/delivery_pace.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/limits/route_selector.h"
 #include "node/replication/control/pauses.h"
@@ -89,6 +90,8 @@ void AddDeferred(const AdminParts& parts, const admin::QueueSummaryResponse& que
     use.set_destination(row.destination());
     use.set_kind(admin::DESTINATION);
     use.set_limit(LimitsOf(*policy, row.destination()).concurrency_max);
+    use.set_limit_per_address(CountsPerAddress(
+        *policy, parts.level, policy->RouteFor(row.destination()), row.destination()));
     use.set_queued_recipients(row.total());
     use.set_last_deferral(deferral);
     if (!use.waits_for().empty()) continue;
@@ -138,6 +141,7 @@ absl::Status QueueHandlers::ListDestinations(const AdminCall& call,
     use.set_wanted(static_cast<uint32_t>(view.demand.wanted.connections));
     use.set_share(static_cast<uint32_t>(view.allowed.connections));
     use.set_limit(view.limits.concurrency_max);
+    use.set_limit_per_address(view.limits.per_address);
     if (HoldsUpAnything(view)) {
       TellWait(TextOf(view.key, view.wait, parts_.clock.Now(), parts_.clock.SinceBoot()), &use);
     }

@@ -31,7 +31,7 @@ WaitText WordsOf(const std::string& name, const queue::PermitWait& wait, absl::T
     case Why::kPaused:
       return Make("the end of the pause of " + name, until, wait.answer);
     case Why::kRate:
-      return Make("the rate limit of " + name, until, "");
+      return Make("the rate limit of " + name, until, wait.answer);
     case Why::kConnections:
       return Make(format("the connection limit of {}{}", name,
                          wait.answer.empty() ? "" : ", which asked for fewer connections"),

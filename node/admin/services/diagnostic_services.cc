@@ -2,6 +2,7 @@
 
 #include <grpcpp/impl/service_type.h>
 
+#include "node/admin/explain/delivery_pace.h"
 #include "node/admin/services/audit_service.h"
 #include "node/admin/services/content_service.h"
 #include "node/admin/services/explain_service.h"
@@ -15,6 +16,7 @@ void AddDiagnosticServices(const DiagnosticParts& parts,
   const StoredMail mail({parts, parts.host, parts.store,
                          UnsubscribeUrlsOf(parts.relay.queues(), parts.policy, parts.level)});
   const RouteExplainer explainer({parts, parts.relay.queues(), parts.dkim});
+  ServePaces(parts, parts.relay.queues().shares(), parts.room.gate());
   const FreshRows fresh = FreshRowsOf(parts);
   services->push_back(MakeRouteService({parts, parts.relay.queues()}));
   services->push_back(MakeHistoryService({parts, parts.history, fresh, parts.rejections}));

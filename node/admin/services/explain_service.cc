@@ -175,6 +175,7 @@ absl::Status ExplainService::Recipient(const AdminCall& call, const admin::Expla
   if (question.sender) question.from_domain = DomainOf(*question.sender);
   question.user = request.user();
   question.connect = request.connect();
+  question.on_any_node = true;
   WaitText wait;
   HOLDFAST_RETURN_IF_ERROR(parts_.explainer.Explain(question, call.deadline, response, &wait));
   HOLDFAST_RETURN_IF_ERROR(AddQueueLines(call, question, response));

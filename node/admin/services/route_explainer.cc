@@ -9,6 +9,7 @@
 
 #include "base/awaited.h"
 #include "base/text.h"
+#include "node/admin/explain/delivery_pace.h"
 #include "node/admin/explain/reply_explainer.h"
 #include "node/common/error_detail.h"
 #include "node/config/config_values.h"
@@ -44,7 +45,7 @@ struct Limits {
 
 // Runs on the apply context. `mailer` is null for any sender.
 Limits LookUp(ShareExchange& shares, const PolicySnapshot& policy, const std::string& destination,
-              const queue::Originator* mailer, const Clock& clock) {
+              const queue::Originator* mailer, const Clock& clock, const FeatureLevel& level) {
   Limits found;
   const RouteSettings& route = mailer == nullptr ? policy.RouteFor(destination)
                                                  : policy.RouteFor(destination, mailer->sender);
@@ -61,17 +62,23 @@ Limits LookUp(ShareExchange& shares, const PolicySnapshot& policy, const std::st
   }
   const queue::LimitKey own = queue::LimitKey::Destination(destination);
   found.places.push_back({own, shares.permits().in_use(own), LimitsOf(policy, destination)});
+  found.places.back().limits.per_address = CountsPerAddress(policy, level, route, destination);
   if (const auto next_hop = shares.next_hops().For(policy, route, destination)) {
     found.places.push_back(
         {next_hop->key, shares.permits().in_use(next_hop->key), next_hop->limits});
+    // The scheduler's limit is the sum over all source addresses.
+    if (next_hop->limits.per_address) {
+      found.places.back().limits.concurrency_max = LimitsOf(policy, next_hop->key).concurrency_max;
+    }
   }
   return found;
 }
 
 std::string UseText(const LimitUsage& use) {
-  std::string text = format("{}{}: {} of {} connections in use on this node",
+  std::string text = format("{}{}: {} of {} connections in use on this node (the limit is for {})",
                             use.key.is_next_hop() ? "next hop " : "", use.key.name(),
-                            use.connections, use.limits.concurrency_max);
+                            use.connections, use.limits.concurrency_max,
+                            use.limits.per_address ? "each source address" : "the cluster");
   if (use.limits.rate_messages != 0) {
     text += format(", {} messages in {}", use.limits.rate_messages,
                    absl::FormatDuration(use.limits.rate_period));
@@ -84,6 +91,7 @@ void FillLimit(const LimitUsage& use, admin::DestinationUse* out) {
   out->set_kind(use.key.is_next_hop() ? admin::NEXT_HOP : admin::DESTINATION);
   out->set_running(use.connections);
   out->set_limit(use.limits.concurrency_max);
+  out->set_limit_per_address(use.limits.per_address);
   out->set_rate_limit(use.limits.rate_messages);
   out->set_rate_period_seconds(absl::ToDoubleSeconds(use.limits.rate_period));
 }
@@ -112,6 +120,8 @@ std::string AdviceFor(const Limits& found) {
   if (found.waits_for_stream && found.why == Why::kBackoff) {
     return "`holdfast pool list` shows the source addresses and their limits";
   }
+  const bool is_limit = found.why == Why::kRate || found.why == Why::kConnections;
+  if (is_limit && !found.wait.delay.reason().empty()) return kAdaptiveLimitAdvice;
   switch (found.why) {
     case Why::kPaused:
       return format("run `{}` to end the pause", found.resume.Command());
@@ -126,6 +136,41 @@ std::string AdviceFor(const Limits& found) {
       break;
   }
   return "";
+}
+
+// Adds the adaptive limits of all nodes. If the mail would not wait here, sets `wait` and `advice`
+// to the limit that it waits for elsewhere, or else adds the limit that only bulk mail waits for.
+void AddClusterLimits(const RouteExplainer::Parts& parts, const ExplainQuestion& question,
+                      admin::ExplainResponse* response, WaitText* wait, std::string* advice) {
+  peer_call::Pace asked;
+  asked.add_destinations(question.destination);
+  if (question.sender || !question.user.empty()) asked.set_sender(question.sender.value_or(""));
+  asked.set_user(question.user);
+  const ClusterPaces paces = AskPaces(parts, parts.queues.shares(), asked);
+  for (const auto& [id, answer] : paces.by_node) {
+    const peer_call::DestinationPace& pace = answer.paces(0);
+    for (const std::string& limit : pace.adaptive_limits()) {
+      AddLine("receiver", format("on node {}, {}", id.value(), limit), "", response);
+    }
+    if (pace.wait().empty()) continue;
+    if (pace.wait() == wait->text) *advice = pace.advice();
+    if (!wait->text.empty() || !wait->delay.ParseFromString(pace.delay())) continue;
+    wait->text = format("on node {}, {}", id.value(), pace.wait());
+    if (wait->delay.has_until()) wait->until = absl::FromUnixSeconds(wait->delay.until().seconds());
+    *advice = pace.advice();
+  }
+  if (!paces.is_complete) AddLine("note", "not all nodes have reported their limits", "", response);
+  if (!wait->text.empty() || !paces.is_complete) return;
+  asked.set_sender(question.sender.value_or(""));
+  asked.set_stream(std::string(kBulkStream));
+  asked.set_bulk(true);
+  const ClusterPaces bulk = AskPaces(parts, parts.queues.shares(), asked);
+  for (const auto& [id, answer] : bulk.by_node) {
+    const peer_call::DestinationPace& pace = answer.paces(0);
+    if (pace.wait().empty()) continue;
+    return AddLine("bulk mail", format("on node {}, {}", id.value(), pace.wait()), pace.advice(),
+                   response);
+  }
 }
 
 std::string StreamText(const PolicySnapshot& policy, const queue::Subqueue& subqueue) {
@@ -235,12 +280,14 @@ absl::Status RouteExplainer::AddLimitLines(const PolicySnapshot& policy,
     mailer = {question.sender.value_or(""), question.user, question.subqueue};
   }
   // It holds its own reference to the policy, because it may run after this call has timed out.
-  const std::optional<Limits> found = Ask(
-      parts_.apply, std::min(kLimitsWaitMax, deadline - parts_.clock.Now()),
-      [&queues = parts_.queues, &clock = parts_.clock, current = parts_.policy.Current(),
-       destination = question.destination, mailer = std::move(mailer)] {
-        return LookUp(queues.shares(), *current, destination, mailer ? &*mailer : nullptr, clock);
-      });
+  const std::optional<Limits> found =
+      Ask(parts_.apply, std::min(kLimitsWaitMax, deadline - parts_.clock.Now()),
+          [&queues = parts_.queues, &clock = parts_.clock, &level = parts_.level,
+           current = parts_.policy.Current(), destination = question.destination,
+           mailer = std::move(mailer)] {
+            return LookUp(queues.shares(), *current, destination, mailer ? &*mailer : nullptr,
+                          clock, level);
+          });
   if (!found) return absl::UnavailableError("the node is busy");
   std::vector<std::string> uses;
   for (const LimitUsage& use : found->places) {
@@ -254,7 +301,9 @@ absl::Status RouteExplainer::AddLimitLines(const PolicySnapshot& policy,
             "see `suppressions` in the policy", response);
   }
   *wait = found->wait;
-  AddLine("waits", wait->text, AdviceFor(*found), response, wait->until);
+  std::string advice = AdviceFor(*found);
+  if (question.on_any_node) AddClusterLimits(parts_, question, response, wait, &advice);
+  AddLine("waits", wait->text, advice, response, wait->until);
   return absl::OkStatus();
 }
 

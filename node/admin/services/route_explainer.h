@@ -35,6 +35,7 @@ struct ExplainQuestion {
   std::string from_domain;            // The From domain, for DKIM; empty: unknown.
   MailTrust vouched = MailTrust::kUs;
   bool connect = false;
+  bool on_any_node = false;  // Also report the limits that hold such mail back on other nodes.
   queue::Subqueue subqueue;
 };
 

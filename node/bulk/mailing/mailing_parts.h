@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "base/clock.h"
@@ -16,6 +17,8 @@
 #include "node/replication/env/node_health.h"
 #include "node/replication/groups/fresh_rows.h"
 #include "node/replication/groups/groups.h"
+#include "proto/mailing.pb.h"
+#include "queue/state/mailing_status.h"
 #include "raft/storage/store.h"
 
 namespace holdfast::node {
@@ -31,6 +34,9 @@ struct MailingParts : NodeEnv {
   const TableReader& tables;
   std::function<std::string()> next_queue_id;
   std::function<bool()> no_member_has_api = [] { return false; };  // True only if it is certain.
+  // May block briefly. May be null.
+  std::function<std::optional<admin::MailingEstimate>(const queue::MailingStatus&)> estimate =
+      nullptr;
 };
 
 }  // namespace holdfast::node

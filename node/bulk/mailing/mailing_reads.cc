@@ -135,7 +135,13 @@ absl::Status Mailings::Get(const MailingCaller& caller, const admin::GetMailingR
   HOLDFAST_ASSIGN_OR_RETURN(
       const queue::MailingStatus status,
       FindCurrentMailing(*store_, caller, id, response->mutable_late_groups()));
-  *response->mutable_mailing() = DetailsOfMailing(*parts_, store_->WithCampaignPause(status));
+  admin::Mailing& mailing = *response->mutable_mailing();
+  mailing = DetailsOfMailing(*parts_, store_->WithCampaignPause(status));
+  const bool is_sending = mailing.state() == "sending" && mailing.counts().waiting() > 0;
+  if (is_sending && !request.id().empty() && parts_->estimate) {
+    if (auto estimate = parts_->estimate(status))
+      *mailing.mutable_estimate() = *std::move(estimate);
+  }
   return absl::OkStatus();
 }
 

@@ -69,7 +69,7 @@ absl::StatusOr<std::string> RepeatKey(const ProviderParts& parts, const MailingC
   const int64_t period = (now - absl::UnixEpoch()) / kRepeatWindow;
   const std::string previous = format("{}-{}", digest, period - 1);
   admin::GetMailingRequest question;
-  question.set_id(parts.mailings.IdOf(*caller.user, previous));
+  question.set_idempotency_key(previous);
   admin::MailingResponse answer;
   const absl::Status found = parts.mailings.Get(caller, question, &answer);
   if (!found.ok() && !absl::IsNotFound(found)) return found;

@@ -151,44 +151,27 @@ absl::Status CheckProposed(const peer_call::Proposed& proposed) {
   return absl::OkStatus();
 }
 
-}  // namespace
-
-std::string EncodeRequest(peer_call::Request request) {
-  request.set_format(kPeerCallFormat);
-  return request.SerializeAsString();
-}
-
-absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
-  peer_call::Request request;
-  HOLDFAST_RETURN_IF_ERROR(Parse(bytes, "request", &request));
+absl::Status CheckPeerRequest(const peer_call::Request& request) {
   switch (request.kind_case()) {
     case peer_call::Request::kPropose:
-      HOLDFAST_RETURN_IF_ERROR(CheckPropose(request.propose()));
-      return request;
+      return CheckPropose(request.propose());
     case peer_call::Request::kUnderWay:
-      HOLDFAST_RETURN_IF_ERROR(CheckUnderWay(request.under_way()));
-      return request;
+      return CheckUnderWay(request.under_way());
     case peer_call::Request::kBeat:
-      HOLDFAST_RETURN_IF_ERROR(CheckBeat(request.beat()));
-      return request;
+      return CheckBeat(request.beat());
     case peer_call::Request::kForming:
-      HOLDFAST_RETURN_IF_ERROR(CheckForming(request.forming()));
-      return request;
+      return CheckForming(request.forming());
     case peer_call::Request::kAbsence:
       if (request.absence().ByteSizeLong() > kAbsenceBytesMax) return Malformed("absence");
-      return request;
+      return absl::OkStatus();
     case peer_call::Request::kRebuild:
-      HOLDFAST_RETURN_IF_ERROR(CheckRebuild(request.rebuild()));
-      return request;
+      return CheckRebuild(request.rebuild());
     case peer_call::Request::kJoin:
-      HOLDFAST_RETURN_IF_ERROR(CheckJoinRequest(request.join()));
-      return request;
+      return CheckJoinRequest(request.join());
     case peer_call::Request::kShares:
-      HOLDFAST_RETURN_IF_ERROR(CheckShares(request.shares()));
-      return request;
+      return CheckShares(request.shares());
     case peer_call::Request::kDidYouSee:
-      HOLDFAST_RETURN_IF_ERROR(CheckDidYouSee(request.did_you_see()));
-      return request;
+      return CheckDidYouSee(request.did_you_see());
     case peer_call::Request::kCompareLog:
     case peer_call::Request::kHandOver:
     case peer_call::Request::kReadPoint:
@@ -202,23 +185,33 @@ absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
     case peer_call::Request::kExplain:
     case peer_call::Request::kPace:
     case peer_call::Request::kHistoryPart:
-      return request;
+      return absl::OkStatus();
     case peer_call::Request::kForward:
-      HOLDFAST_RETURN_IF_ERROR(CheckDidYouSee(request.forward().did_you_see()));
-      return request;
+      return CheckDidYouSee(request.forward().did_you_see());
     case peer_call::Request::kProbe:
-      HOLDFAST_RETURN_IF_ERROR(CheckProbe(request.probe()));
-      return request;
+      return CheckProbe(request.probe());
     case peer_call::Request::kSendAsks:
-      HOLDFAST_RETURN_IF_ERROR(CheckSendAsks(request.send_asks()));
-      return request;
+      return CheckSendAsks(request.send_asks());
     case peer_call::Request::kTrustNews:
-      HOLDFAST_RETURN_IF_ERROR(CheckQuotaGossip(request.trust_news()));
-      return request;
+      return CheckQuotaGossip(request.trust_news());
     case peer_call::Request::KIND_NOT_SET:
       break;
   }
   return MakeStatus(absl::StatusCode::kUnimplemented, "{}", kUnknownCall);
+}
+
+}  // namespace
+
+std::string EncodeRequest(peer_call::Request request) {
+  request.set_format(kPeerCallFormat);
+  return request.SerializeAsString();
+}
+
+absl::StatusOr<peer_call::Request> DecodeRequest(std::string_view bytes) {
+  peer_call::Request request;
+  HOLDFAST_RETURN_IF_ERROR(Parse(bytes, "request", &request));
+  HOLDFAST_RETURN_IF_ERROR(CheckPeerRequest(request));
+  return request;
 }
 
 std::string EncodeAnswer(peer_call::Answer answer) {

@@ -1,5 +1,6 @@
 #include "ops/cli/output/mailing_print.h"
 
+#include <absl/time/clock.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
@@ -18,6 +19,19 @@ std::string RemainingTimeText(double seconds) {
   if (whole < 120) return format("{} s", whole);
   if (whole < 7200) return format("{} min", whole / 60);
   return whole < 172'800 ? format("{} h", whole / 3600) : format("{} days", whole / 86'400);
+}
+
+void PrintMailingRates(const admin::MailingEstimate& estimate, std::ostream& out) {
+  if (estimate.receivers().empty()) return;
+  Table table(
+      {{"SENDING TO"}, {"WAITING", Align::kRight}, {"RATE", Align::kRight}, {"LIMITED BY"}});
+  for (const admin::MailingRate& one : estimate.receivers()) {
+    const double rate = one.messages_per_second();
+    table.AddRow({CellText(one.receiver(), 40), CountText(one.waiting()),
+                  rate >= 1 ? format("{:.1f}/s", rate) : format("{:.0f}/h", rate * 3600),
+                  CellText(one.setting().empty() ? one.limited_by() : one.setting(), 40)});
+  }
+  table.Print(out << '\n');
 }
 
 void PrintMailingTables(const admin::Mailing& mailing, std::ostream& out) {
@@ -87,12 +101,19 @@ void PrintMailing(const admin::Mailing& mailing, std::ostream& out) {
   if (mailing.has_start_at()) line("start", TimeText(mailing.start_at()));
   if (mailing.has_not_after()) line("not after", TimeText(mailing.not_after()));
   if (mailing.has_ended()) line("ended", TimeText(mailing.ended()));
+  const admin::MailingEstimate& estimate = mailing.estimate();
+  if (mailing.has_estimate()) {
+    line("ends",
+         estimate.has_end() ? format("{} (estimated)", TimeText(estimate.end())) : "unknown");
+  }
+  if (estimate.stalled() > 0) line("stalled", CountOf(estimate.stalled(), "recipient"));
   line("accepted", CountOf(mailing.counts().accepted(), "recipient"));
   line("of these", MailingCountsText(mailing.counts()));
   if (const uint32_t in_doubt = mailing.counts().in_doubt(); in_doubt > 0) {
     line("in doubt", format("{}, which may have arrived twice", CountOf(in_doubt, "attempt")));
   }
   for (const std::string& reason : mailing.waiting_reasons()) line("waiting", reason);
+  PrintMailingRates(estimate, out);
   PrintMailingTables(mailing, out);
 }
 
@@ -125,10 +146,15 @@ std::string MailingProgressLine(const admin::Mailing& mailing, double per_second
                             kWidth, percent, CountText(all - waiting), CountText(all));
   if (mailing.state() != "sending") return format("{}  {}", line, mailing.state());
   if (per_second <= 0) return line;
+  double seconds = static_cast<double>(waiting) / per_second;
+  if (mailing.estimate().has_end()) {
+    const absl::Time end = absl::FromUnixSeconds(mailing.estimate().end().seconds());
+    seconds = std::max(absl::ToDoubleSeconds(end - absl::Now()), 1.0);
+  }
   return format(
       "{}  {}/s  {} left", line,
       per_second < 10 ? format("{:.1f}", per_second) : CountText(static_cast<uint64_t>(per_second)),
-      RemainingTimeText(static_cast<double>(waiting) / per_second));
+      RemainingTimeText(seconds));
 }
 
 }  // namespace holdfast::cli

@@ -27,7 +27,11 @@ const COLUMNS: Column<DestinationUse>[] = [
   { title: "Running", kind: "number", cell: (use) => use.running },
   { title: "Wanted", kind: "number", cell: (use) => use.wanted },
   { title: "Node's share", kind: "number", optional: true, cell: (use) => use.share },
-  { title: "Limit", kind: "number", cell: (use) => use.limit || <None /> },
+  {
+    title: "Limit",
+    kind: "number",
+    cell: (use) => (use.limitPerAddress ? `${use.limit} per address` : use.limit || <None />),
+  },
   {
     title: "Rate limit",
     kind: "number",

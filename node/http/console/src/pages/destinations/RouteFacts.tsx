@@ -9,7 +9,7 @@ function limitOf(use?: DestinationUse) {
   const rate = use.rateLimit
     ? `${plural(use.rateLimit, "message")} in ${duration(use.ratePeriodSeconds)}`
     : "no rate limit";
-  return `${plural(use.limit, "connection")}, ${rate}`;
+  return `${plural(use.limit, "connection")}${use.limitPerAddress ? " per address" : ""}, ${rate}`;
 }
 
 const lineList = (texts: string[]) =>

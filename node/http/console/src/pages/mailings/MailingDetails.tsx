@@ -26,6 +26,7 @@ import {
   Text,
   Time,
 } from "@/ui";
+import { Estimate } from "./Estimate";
 import { ExportFailures, Failures } from "./Failures";
 import { MailingActions } from "./MailingActions";
 import { progressSeries } from "./progressSeries";
@@ -122,6 +123,7 @@ function Summary({ mailing }: { mailing: Mailing }) {
   const { lateBounces, inDoubt } = countsOf(mailing);
   return (
     <>
+      {mailing.estimate && <Estimate of={mailing.estimate} />}
       <div className="columns">
         {mailing.progress.length > 0 && (
           <Card title="Progress">

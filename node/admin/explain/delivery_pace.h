@@ -1,0 +1,35 @@
+// node/admin/explain/delivery_pace.h
+// Asks all nodes how fast they deliver to some destinations, and what limits them. Each node knows
+// only its own permits and adaptive limits.
+// Threads:  thread-safe; AskPaces() blocks for up to a second.
+// Lifetime: `shares` outlives the apply context.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "node/outbound/limits/share_exchange.h"
+#include "node/replication/env/node_env.h"
+#include "proto/peer_call.pb.h"
+
+namespace holdfast::node {
+
+class PeerGate;
+
+inline constexpr int kPaceDestinationsMax = 1024;
+inline constexpr const char* kAdaptiveLimitAdvice =
+    "the limit adapts to the receiver, and rises as mail is accepted";
+
+struct ClusterPaces {
+  std::map<NodeId, peer_call::Pace> by_node;  // Each has one pace for each destination.
+  bool is_complete = true;                    // No running node is missing.
+};
+
+void ServePaces(const NodeEnv& env, ShareExchange& shares, PeerGate& gate);
+ClusterPaces AskPaces(const NodeEnv& env, ShareExchange& shares, const peer_call::Pace& question);
+
+// Whether the destination's connection limit counts for each source address, or for the cluster.
+bool CountsPerAddress(const PolicySnapshot& policy, const FeatureLevel& level,
+                      const RouteSettings& route, const std::string& destination);
+
+}  // namespace holdfast::node
