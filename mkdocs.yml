@@ -148,6 +148,7 @@ nav:
       - Filters: design/filters.md
       - Outages: design/outages.md
       - Kept copies: design/kept-copies.md
+      - Adaptive limits: design/adaptive-limits.md
       - IP pools: design/ip-pools.md
       - Mailings: design/mailings.md
       - HTTP API: design/http-api.md

@@ -19,6 +19,7 @@ constexpr absl::Duration kFirstWait = absl::Seconds(2);
 constexpr absl::Duration kWaitBesidePeerMax = absl::Seconds(16);
 constexpr absl::Duration kProbeTimeMax = absl::Seconds(30);
 constexpr absl::Duration kWorkedWithin = absl::Minutes(1);
+constexpr absl::Duration kBlockTimeToClose = absl::Seconds(45);
 constexpr size_t kMailboxesToClose = 3;
 constexpr uint32_t kRoundsOfCostlyClosure = 3;
 constexpr uint32_t kRoundsOfLongClosure = 6;
@@ -98,10 +99,14 @@ void AdaptiveLimit::Slow(const Receiver& receiver, const ReceiverFeedback& feedb
   RememberLatest(feedback.mailbox, kMailboxesToClose, &refused_mailboxes_);
   if (load.began <= round_began_) return;
   const bool concerns_all = is_greeting || refused_mailboxes_.size() == kMailboxesToClose;
-  if (rounds_ == 0 &&
-      classifier_.Refutes(feedback, rate_.rate(), std::exchange(was_closed_, false), now)) {
+  if (classifier_.Refutes(feedback, {rounds_, rate_.rate(), was_closed_}, now)) {
+    rounds_ = 0;
     rate_.Remove();
     verdict->kind = Throttling::kNone;
+    return;
+  }
+  if (rounds_ < kRoundsOfLongClosure && classifier_.WantsComparison(feedback)) {
+    if (!is_closed()) rate_.GiveBack();
     return;
   }
   if (!concerns_all && feedback.attempts >= 2) return;
@@ -111,6 +116,26 @@ void AdaptiveLimit::Slow(const Receiver& receiver, const ReceiverFeedback& feedb
     verdict->lowered_rate = true;
   }
   if (rounds_ == 0 || concerns_all) ++rounds_;
+  Wait(receiver, load, now);
+}
+
+void AdaptiveLimit::OnBlock(const Receiver& receiver, const ReceiverFeedback& feedback,
+                            const Load& load, absl::Duration now) {
+  if (blocked_since_ <= load.any_delivery) {
+    blocked_since_ = now;
+    refused_mailboxes_.clear();
+  }
+  RememberLatest(feedback.mailbox, kMailboxesToClose, &refused_mailboxes_);
+  if (receiver.is_configured || now - blocked_since_ < kBlockTimeToClose ||
+      refused_mailboxes_.size() < kMailboxesToClose || load.began <= round_began_) {
+    return;
+  }
+  rounds_ = std::max(rounds_ + 1, kRoundsOfLongClosure);
+  reply_ = feedback.deferral->text;
+  Wait(receiver, load, now);
+}
+
+void AdaptiveLimit::Wait(const Receiver& receiver, const Load& load, absl::Duration now) {
   round_began_ = now;
   absl::Duration wait = std::min(kFirstWait * (1 << std::min(rounds_ - 1, 20u)), receiver.wait_max);
   if (load.works_for_peer) wait = std::min(wait, kWaitBesidePeerMax);
@@ -138,6 +163,8 @@ ThrottleVerdict AdaptiveLimit::OnEnd(const Receiver& receiver, const ReceiverFee
   if (verdict.kind == Throttling::kRate || verdict.kind == Throttling::kUnavailable) {
     Slow(receiver, feedback, load, now, &verdict);
   }
+  if (verdict.kind == Throttling::kNone && deferral.blocks_address)
+    OnBlock(receiver, feedback, load, now);
   if (verdict.kind == Throttling::kNone) return verdict;
   reply_ = deferral.text;
   verdict.may_be_path_failure = verdict.kind == Throttling::kUnavailable && !load.works_for_peer &&

@@ -31,6 +31,7 @@ class AdaptiveLimit {
     uint32_t busy = 0;            // Connections in use, including its own.
     uint32_t others_open = 0;     // Other connections, including idle ones.
     bool works_for_peer = false;  // Another node delivers there from the same address.
+    absl::Duration any_delivery = -absl::InfiniteDuration();  // The last, from any address.
   };
 
   explicit AdaptiveLimit(const Receiver& receiver);
@@ -65,6 +66,10 @@ class AdaptiveLimit {
   // For kRate and kUnavailable. May change the verdict's kind.
   void Slow(const Receiver& receiver, const ReceiverFeedback& feedback, const Load& load,
             absl::Duration now, ThrottleVerdict* verdict);
+  // The automatic pauses deal with a block first, and move the mail if another address works.
+  void OnBlock(const Receiver& receiver, const ReceiverFeedback& feedback, const Load& load,
+               absl::Duration now);
+  void Wait(const Receiver& receiver, const Load& load, absl::Duration now);
 
   DeferralClassifier classifier_;
   AdaptiveRate rate_;
@@ -81,6 +86,7 @@ class AdaptiveLimit {
   absl::Duration wait_until_ = -absl::InfiniteDuration();
   absl::Duration probe_began_ = -absl::InfiniteDuration();
   absl::Duration last_delivery_ = -absl::InfiniteDuration();
+  absl::Duration blocked_since_ = -absl::InfiniteDuration();
   std::string reply_;
 };
 

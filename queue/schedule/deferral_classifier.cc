@@ -11,10 +11,16 @@ constexpr size_t kWidespreadMailboxes = 3;
 // Deferrals with more deliveries between them are not widespread.
 constexpr uint64_t kWidespreadGap = 25;
 constexpr int kFallingRoundsToRefute = 7;
-constexpr int kRefusedRepeatsToRefute = 2;
+constexpr int kPreferencesToRefute = 2;
+constexpr int kComparisonsMax = 2;
+// Without one of these runs, an unconfirmed reply has always been there, and closes nothing.
+constexpr uint32_t kCleanRunToClose = 8;
+constexpr uint32_t kDeferredRunToClose = 30;
+constexpr uint32_t kDeferredRunWithoutDelivery = 100;
+constexpr uint32_t kUnconfirmedRoundsMax = 2;
 constexpr double kDeferredPartAttempts = 50;
-// A refuted reply counts again when it also takes this part of the mail that was accepted.
-constexpr double kFurtherDeferredPart = 0.35;
+constexpr double kToleranceStep = 0.45;
+constexpr double kToleratedPartMax = 0.99;
 constexpr absl::Duration kConclusionLifetime = absl::Hours(1);
 
 }  // namespace
@@ -27,11 +33,12 @@ bool RememberLatest(uint64_t value, size_t size_max, std::vector<uint64_t>* late
 }
 
 void DeferralClassifier::CountFirstAttempt(bool is_deferred) {
-  const double count = is_deferred ? 1 : 0;
-  deferred_part_ += (count - deferred_part_) / kDeferredPartAttempts;
-  if (rate_signature_ == 0 || rate_signature_ != suspect_signature_) return;
-  slowed_attempts_ += 1;
-  slowed_deferrals_ += count;
+  clean_run_ = is_deferred ? 0 : clean_run_ + 1;
+  // Deferrals return sooner than deliveries, so a wait begins with a run of deliveries.
+  if (rate_signature_ == 0 && tolerated_part_ == 0)
+    longest_clean_run_ = std::max(longest_clean_run_, clean_run_);
+  deferred_run_ = is_deferred ? deferred_run_ + 1 : 0;
+  deferred_part_ += ((is_deferred ? 1 : 0) - deferred_part_) / kDeferredPartAttempts;
 }
 
 void DeferralClassifier::OnDelivery(const ReceiverFeedback& feedback) {
@@ -40,9 +47,11 @@ void DeferralClassifier::OnDelivery(const ReceiverFeedback& feedback) {
   if (feedback.attempts == 0) {
     ++first_deliveries_;
     CountFirstAttempt(false);
-  } else if (feedback.attempts == feedback.extra_attempts) {
-    trial_.refused_repeats = std::max(trial_.refused_repeats - 1, -kRefusedRepeatsToRefute);
+    if (trial_.comparisons > 0) ++trial_.preferences;
+  } else if (feedback.attempts == 1 && feedback.extra_attempts == 1) {
+    trial_.preferences = std::max(trial_.preferences - 1, -kPreferencesToRefute);
   }
+  trial_.comparisons = 0;
   RememberLatest(feedback.domain, kDomainsRemembered, &served_domains_);
   std::erase(deferred_domains_, feedback.domain);
 }
@@ -72,11 +81,16 @@ bool DeferralClassifier::ConcernsOneDomain(const ReceiverFeedback& feedback) {
 bool DeferralClassifier::IsWidespread(const ReceiverFeedback& feedback,
                                       const Circumstances& around) {
   const uint64_t signature = feedback.deferral->signature;
-  if (signature == refuted_signature_ && around.now < refuted_until_) {
-    const double usual = (slowed_deferrals_ + 1) / (slowed_attempts_ + 1);
-    if (deferred_part_ <= usual + (1 - usual) * kFurtherDeferredPart) return false;
-  }
-  if (!around.has_worked || first_deliveries_ == 0 || feedback.attempts > 0) return false;
+  if (around.now >= refuted_until_) tolerated_part_ = 0;
+  if (signature == refuted_signature_ && deferred_part_ <= tolerated_part_) return false;
+  // Greylisting may defer all new mail too, but not before RCPT.
+  const bool refuses_all =
+      feedback.deferral->stage == Deferral::Stage::kMail
+          ? deferred_run_ >= kDeferredRunToClose
+          : deferred_run_ >= kDeferredRunWithoutDelivery && signature != refuted_signature_;
+  const bool is_amid_deliveries = around.has_worked && first_deliveries_ > 0;
+  if (feedback.attempts > 0 || !(is_amid_deliveries || (refuses_all && !around.is_configured)))
+    return false;
   const uint64_t gap = first_deliveries_ - std::exchange(suspect_position_, first_deliveries_);
   if (std::exchange(suspect_signature_, signature) != signature || gap > kWidespreadGap) {
     suspect_mailboxes_.clear();
@@ -121,26 +135,41 @@ Throttling DeferralClassifier::Classify(const ReceiverFeedback& feedback,
   return Throttling::kRate;
 }
 
-bool DeferralClassifier::Refutes(const ReceiverFeedback& feedback, double rate, bool was_closed,
+bool DeferralClassifier::WantsComparison(const ReceiverFeedback& feedback) {
+  const bool wants = feedback.deferral->signature == suspect_signature_ && feedback.attempts > 0 &&
+                     trial_.preferences > -kPreferencesToRefute &&
+                     trial_.comparisons < kComparisonsMax;
+  trial_.comparisons = wants ? trial_.comparisons + 1 : 0;
+  return wants;
+}
+
+bool DeferralClassifier::Refutes(const ReceiverFeedback& feedback, const Round& round,
                                  absl::Duration now) {
   const Deferral& deferral = *feedback.deferral;
   if (deferral.words == Deferral::Words::kLimit || deferral.signature != suspect_signature_)
     return false;
-  const bool accepts_only_retries =
-      std::exchange(trial_.round_position, first_deliveries_) == first_deliveries_ && was_closed;
-  if (feedback.attempts >= 2) {
-    ++trial_.refused_repeats;
-  } else if (rate <= std::exchange(trial_.round_rate, rate)) {
-    ++trial_.falling_rounds;
-  } else {
-    trial_.falling_rounds = std::max(trial_.falling_rounds - 2, 0);
+  bool is_refuted = trial_.preferences >= kPreferencesToRefute ||
+                    (trial_.preferences >= 0 && round.number >= kUnconfirmedRoundsMax &&
+                     longest_clean_run_ < kCleanRunToClose && deferred_run_ < kDeferredRunToClose &&
+                     feedback.attempts == 0);
+  if (round.number == 0 && feedback.attempts == 0) {
+    const bool falls = round.rate <= std::exchange(trial_.round_rate, round.rate);
+    trial_.falling_rounds =
+        falls ? trial_.falling_rounds + 1 : std::max(trial_.falling_rounds - 2, 0);
+    const bool accepts_only_retries =
+        std::exchange(trial_.round_position, first_deliveries_) == first_deliveries_;
+    is_refuted |= trial_.falling_rounds >= kFallingRoundsToRefute;
+    if (accepts_only_retries && round.was_closed) {
+      is_refuted = true;
+      first_deliveries_ = 0;
+    }
   }
-  if (trial_.refused_repeats < kRefusedRepeatsToRefute &&
-      trial_.falling_rounds < kFallingRoundsToRefute && !accepts_only_retries) {
-    return false;
-  }
+  if (!is_refuted) return false;
   trial_ = {};
   deferred_part_ = 0;
+  longest_clean_run_ = 0;
+  tolerated_part_ =
+      std::min(tolerated_part_ + (1 - tolerated_part_) * kToleranceStep, kToleratedPartMax);
   refuted_signature_ = std::exchange(rate_signature_, 0);
   refuted_until_ = now + kConclusionLifetime;
   return true;

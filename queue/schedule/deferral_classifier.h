@@ -8,7 +8,7 @@
 //   The same unknown reply for several mailboxes, amid deliveries              rate, until refuted
 //
 // The last is refuted if the reply stays with the same messages, as with greylisting, or comes at
-// ever lower rates. It is then ignored, unless it becomes much more frequent than while mail was slow.
+// ever lower rates. It is then ignored, unless it becomes more frequent.
 // Threads: as its owner; pure. Times are since boot.
 #pragma once
 
@@ -34,9 +34,16 @@ class DeferralClassifier {
   void OnDelivery(const ReceiverFeedback& feedback);
   // `feedback` has a deferral.
   Throttling Classify(const ReceiverFeedback& feedback, const Circumstances& around);
-  // Call for the first refusal of each round of kRate, with the rate in force. True: the reply is
-  // not about rate after all. `was_closed`: the round before ended after a long time.
-  bool Refutes(const ReceiverFeedback& feedback, double rate, bool was_closed, absl::Duration now);
+  struct Round {
+    uint32_t number = 0;      // Since the last delivery.
+    double rate = 0;          // In force.
+    bool was_closed = false;  // For long, before that delivery.
+  };
+  // Call for the first refusal of each round of kRate. True: the reply is not about rate after all.
+  bool Refutes(const ReceiverFeedback& feedback, const Round& round, absl::Duration now);
+  // Call for each refused probe. True: other mail is to be offered at once, because the reply may
+  // concern only this message.
+  bool WantsComparison(const ReceiverFeedback& feedback);
 
   // Of the reply that is known to be about rate; 0: none.
   uint64_t rate_signature() const { return rate_signature_; }
@@ -66,17 +73,21 @@ class DeferralClassifier {
   uint64_t suspect_signature_ = 0;
   uint64_t suspect_position_ = 0;
   std::vector<uint64_t> suspect_mailboxes_;
+  // First attempts in a row that were accepted, or deferred. The longest run of the former.
+  uint32_t clean_run_ = 0;
+  uint32_t deferred_run_ = 0;
+  uint32_t longest_clean_run_ = 0;
   double deferred_part_ = 0;  // Of the latest first attempts.
   // While mail is slowed for such a reply.
   struct Trial {
     uint64_t round_position = 0;
     double round_rate = 0;
     int falling_rounds = 0;
-    int refused_repeats = 0;  // Less those that were accepted.
+    int preferences = 0;  // New mail was accepted just after a repeat was refused, or the reverse.
+    int comparisons = 0;  // Since the last wait.
   };
   Trial trial_;
-  double slowed_attempts_ = 0;
-  double slowed_deferrals_ = 0;
+  double tolerated_part_ = 0;  // For the refuted reply. It grows with each refutation.
   uint64_t refuted_signature_ = 0;
   absl::Duration refuted_until_ = -absl::InfiniteDuration();
 };

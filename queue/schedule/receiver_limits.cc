@@ -186,6 +186,9 @@ ThrottleVerdict ReceiverLimits::End(const ReceiverLease& lease, const ReceiverFe
       if (one.slot != lease.slot && (one.attempts > 0 || was_open)) ++load.others_open;
     }
     load.works_for_peer = PeerUseOf(lease.receiver, lease.source).delivering > 0;
+    for (const auto& [name, one] : entry.sources) {
+      load.any_delivery = std::max(load.any_delivery, one.limit.last_delivery());
+    }
   }
   const auto own = std::ranges::find(source.connections, lease.slot, &Connection::slot);
   own->since = source.used = entry.used = now_;
@@ -236,7 +239,10 @@ PermitWait ReceiverLimits::WaitAt(const std::string& id, const std::string& stre
     return {is_long ? Why::kBackoff : Why::kRate, limit.wait_until(), limit.reply()};
   }
   if (limit.is_closed() && source->busy > 0) return {Why::kProbe, now_, limit.reply()};
-  if (now_ - source->limited_at < kSourcesLifetime) return {Why::kRate, now_, limit.reply()};
+  if (now_ - source->limited_at < kSourcesLifetime) {
+    return {Why::kRate, now_,
+            limit.reply().empty() ? "it has throttled this address" : limit.reply()};
+  }
   if (now_ - source->full_at < kSourcesLifetime) return {Why::kConnections, now_, limit.reply()};
   return {};
 }

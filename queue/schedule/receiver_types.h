@@ -60,6 +60,7 @@ struct Deferral {
   Stage stage = Stage::kLater;
   Words words = Words::kUnknown;
   bool ends_session = false;     // 421.
+  bool blocks_address = false;   // With kOther.
   uint32_t messages_before = 0;  // On the same connection.
   bool was_repeated = false;     // On a new connection of the same attempt.
   uint64_t signature = 0;        // Of its command, codes and first words; never 0.

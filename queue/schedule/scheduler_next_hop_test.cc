@@ -42,6 +42,27 @@ TEST(NextHopTest, ManyDestinationsShareItsConnectionsInTurns) {
   EXPECT_EQ(bench.permits().in_use(kHost), 0u);
 }
 
+TEST(NextHopTest, AFreeConnectionFirstServesItsOwnHostAndStarvesNoOther) {
+  Bench bench;
+  bench.next_hop_of = [&bench](std::string_view destination) {
+    DestinationLimits limits = bench.limits;
+    limits.concurrency_max = 1;
+    return NextHopLimits{kHost, "", limits, "", std::hash<std::string_view>()(destination)};
+  };
+  for (uint32_t i = 0; i < 3; ++i) bench.Queue(1 + i * 100, 100, "d" + std::to_string(i) + ".test");
+  std::map<std::string, int> served;
+  std::string last;
+  int connections = 0;
+  for (int i = 0; i < 90; ++i) {
+    const Grant grant = bench.Tick(i * 0.1).at(0);
+    ++served[grant.destination];
+    connections += std::exchange(last, grant.destination) == grant.destination ? 0 : 1;
+    bench.Deliver(grant, i * 0.1);
+  }
+  EXPECT_LE(connections, 15);
+  EXPECT_EQ(served.size(), 3u);
+}
+
 TEST(NextHopTest, ACrowdBehindOneHidesNobodyElse) {
   SchedulerOptions options;
   options.destinations_active_max = 10;

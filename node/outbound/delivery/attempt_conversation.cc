@@ -289,8 +289,8 @@ void AttemptConversation::OrderHosts() {
   if (probe > 1 && !hops_.empty() && route_.kind == NextHopKind::kMx) {
     std::ranges::rotate(hops_, hops_.begin() + static_cast<ptrdiff_t>((probe - 1) % hops_.size()));
   }
-  PutAvoidedHostsLast(*task_, runner_.clock_, &hops_);
   runner_.unresponsive_.PutLast(SourceName(), runner_.clock_.SinceBoot(), &hops_);
+  PutAvoidedHostsLast(*task_, runner_.clock_, &hops_);
 }
 
 boost::asio::awaitable<void> AttemptConversation::CloseOtherConnection(queue::SlotName slot) {

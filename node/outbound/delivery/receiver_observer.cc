@@ -54,7 +54,10 @@ std::optional<queue::Deferral> DeferralOf(const smtp::RecipientOutcome& one, boo
                            : one.phase == smtp::Phase::kMail ? Stage::kMail
                                                              : Stage::kLater,
                            WordsOf(one, has_mailboxes), one.answer.code == smtp::kServiceClosing};
-  if (deferral.words != Words::kLimit && !deferral.ends_session) {
+  deferral.blocks_address = one.answer.code < 500 && !one.answer.meaning.rule &&
+                            one.answer.meaning.IsCertainly(smtp::ReplyCause::kClientAddress) &&
+                            one.answer.meaning.scope != smtp::ReplyScope::kDomain;
+  if (deferral.words != Words::kLimit && !deferral.ends_session && !deferral.blocks_address) {
     const bool may_be_rate = one.phase >= smtp::Phase::kMail && deferral.words == Words::kUnknown;
     if (one.answer.code / 100 != 4 || (one.phase > smtp::Phase::kEhlo && !may_be_rate))
       return std::nullopt;
@@ -84,6 +87,7 @@ void ReceiverObserver::OnDeferral(const smtp::Endpoint& host, queue::Deferral de
       lease->probe > 0 || (lease->has_worked && (task_.extra_attempts == 0 || refusing_));
   stops_ |= (is_refusal && is_expected && !is_configured_) ||
             (deferral.signature == lease->rate_signature && (is_expected || may_be_message_limit));
+  stops_ |= deferral.blocks_address && lease->probe > 0;
   if (is_refusal && !refusing_) refusing_ = host;
   std::optional<queue::Deferral>& first = feedback_.deferral;
   if (first && first->signature == deferral.signature) {

@@ -21,6 +21,43 @@ std::string KeyText(const std::optional<queue::NextHopLimits>& place) {
   return place ? place->key.text() : "none";
 }
 
+TEST(ReceiverNamesTest, OnlyEqualAndStableSetsOfAddressesShareALimit) {
+  const PolicySnapshot policy = Policy("next_hops { host: '.many.test' }");
+  ReceiverNames names;
+  const auto id = [&](std::vector<std::string> hosts, std::initializer_list<uint8_t> numbers) {
+    FoundHosts found{std::move(hosts), {}};
+    for (const uint8_t one : numbers)
+      found.addresses.push_back(smtp::IpAddress::V4({192, 0, 2, one}));
+    return names.IdOf(policy, found);
+  };
+  const std::string shared = id({"a.test"}, {1, 2});
+  EXPECT_EQ(id({"b.test", "c.test"}, {1, 2}), shared);
+  EXPECT_NE(id({"a.test", "own.test"}, {1, 2, 3}), shared);
+  const std::string rotating = id({"b.test", "c.test"}, {4});
+  EXPECT_NE(rotating, shared);
+  EXPECT_EQ(id({"b.test", "c.test"}, {1, 2}), rotating);
+  EXPECT_EQ(id({"aspmx.l.google.com", "aspmx2.googlemail.com"}, {5}), ".google.com");
+  EXPECT_NE(id({"aspmx.l.google.com", "own.test"}, {3, 5}), ".google.com");
+  EXPECT_EQ(id({"x.many.test"}, {6}), ".many.test");
+}
+
+TEST(NextHopsTest, OnlyTheDefaultCeilingAtMxHostsCountsForEachAddress) {
+  const auto ceilings = [](const std::string& text, uint32_t addresses) {
+    const PolicySnapshot policy = Policy(text);
+    NextHops hops;
+    hops.SetSourceAddresses(addresses);
+    const auto place = hops.Learn(policy, "a.test", {"mx.a.test", "192.0.2.1"});
+    return std::pair(hops.LimitsFor(policy, "a.test").concurrency_max,
+                     place->limits.concurrency_max);
+  };
+  EXPECT_EQ(ceilings("", 3), std::pair(60u, 60u));
+  EXPECT_EQ(ceilings("", 0), std::pair(20u, 20u));
+  EXPECT_EQ(ceilings("limits { connections_per_destination_max: 20 }", 3), std::pair(20u, 20u));
+  EXPECT_EQ(ceilings("next_hops { host: '.a.test' connections_max: 5 }", 3), std::pair(60u, 5u));
+  EXPECT_EQ(ceilings("routes { destination: '*' next_hop: '[smart.test]' }", 3),
+            std::pair(20u, 20u));
+}
+
 TEST(NextHopsTest, AHostInARouteIsKnownAtOnce) {
   const PolicySnapshot policy = Policy(R"(
 routes { destination: "*" next_hop: "[smtp.provider.test]" port: 587 }

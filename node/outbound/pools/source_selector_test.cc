@@ -129,28 +129,41 @@ TEST_F(SourceSelectorTest, ANewAddressGoesFirstAndOverflowTakesAWarmOne) {
   EXPECT_EQ(Attempt(1), kNew);
 }
 
-TEST_F(SourceSelectorTest, ThrottlingHalvesTheRateOnAllNodesAndItRecoversByTenths) {
+TEST_F(SourceSelectorTest, AConfiguredRateHoldsForAllNodesTogether) {
   addresses().pop_back();
   request_.rate = RateLimit{20, absl::Minutes(1)};
-  // Asking only once a second loses some tokens to the full bucket.
-  const auto expect_sent = [this](uint64_t most) {
-    const uint64_t sent = Send(absl::Minutes(10), absl::Seconds(1));
-    EXPECT_TRUE(sent <= most + kTestNodes && sent >= most - 12) << sent << " of " << most;
-  };
-  expect_sent(200);
-  clock_.Advance(absl::Seconds(3));
-  ASSERT_EQ(Attempt(0, SourceVerdict::kThrottled), kNew);
-  for (size_t node = 0; node < kTestNodes; ++node) Restart(node);
-  for (const int expected : {100, 120, 140, 160, 180, 200, 200}) expect_sent(expected);
+  const uint64_t sent = Send(absl::Minutes(10), absl::Seconds(1));
+  EXPECT_LE(sent, 200 + kTestNodes);
+  EXPECT_GE(sent, 188u);  // Asking only once a second loses some tokens to the full bucket.
 }
 
-TEST_F(SourceSelectorTest, WithoutAConfiguredRateTheMeasuredOneIsHalved) {
+TEST_F(SourceSelectorTest, AnotherNodeBeginsWithTheRecordedRate) {
   addresses().pop_back();
-  for (int second = 0; second < 120; ++second) Send(absl::Seconds(1), absl::Seconds(1), 4);
-  ASSERT_EQ(Attempt(0, SourceVerdict::kThrottled), kNew);
-  clock_.Advance(absl::Seconds(1));
-  EXPECT_NEAR(Send(absl::Seconds(100), absl::Seconds(1)), 200, 20);
-  EXPECT_NE(why_.find("throttled to 50 %"), std::string::npos) << why_;
+  const Source source = nodes_[0]->Choose(pools_, request_, {}, {}).source;
+  judged_ =
+      nodes_[0]->Judge(pools_, source, {}, SourceVerdict::kThrottled, "", {4, 8, true, "slower"});
+  queue::CountSourceOutcome(judged_.use, false, groups_[0]);
+  queue::ReceiverLimits limits(absl::Seconds(5));
+  const queue::Receiver receiver{"mx", "mx"};
+  const SourceSelector::Adaptive adaptive{limits, receiver};
+  EXPECT_TRUE(nodes_[1]->Choose(pools_, request_, {}, {}, &adaptive).source.ip);
+  EXPECT_EQ(limits.LimitOf(receiver, kNew).rate().rate(), 4);
+}
+
+TEST_F(SourceSelectorTest, OnlyALastingBacklogUsesTheAddressOfAnotherNode) {
+  request_.pool = "";
+  queue::ReceiverLimits limits(absl::Seconds(5));
+  limits.SetPeerUsage(kNew, {});
+  const queue::Receiver receiver{"mx", "mx"};
+  const SourceSelector::Adaptive adaptive{limits, receiver, true};
+  for (const uint32_t slot : {0, 1}) limits.Begin(receiver, "", {slot, "mx"});
+  for (int second = 0; second <= 2; ++second) {
+    limits.Advance(absl::Seconds(second));
+    limits.OnBacklog("mx");
+    const SourceSelector::Choice choice = nodes_[0]->Choose(pools_, request_, {}, {}, &adaptive);
+    EXPECT_EQ(choice.waits_for_receiver, second < 2);
+    EXPECT_EQ(choice.source.ip == TestIp(kSecond), second == 2);
+  }
 }
 
 TEST_F(SourceSelectorTest, RetriesKeepTheirAddressUnlessItIsRefused) {

@@ -109,6 +109,9 @@ std::optional<queue::Deferral> ModelReceiver::Answer(const Command& command, dou
       (is_closed || now < punished_until_ || !TakesMessage(now))) {
     return Throttle(model_.too_fast, 3, now);
   }
+  if (is_closed && model_.too_fast.step == Step::kGreeting) {
+    return Throttle({command.step, model_.too_fast.is_known, true}, 5, now);
+  }
   if (command.step == Step::kRcpt && Random(command.mailbox).Unit() < model_.greylisted &&
       now < first_seen_.try_emplace(command.mailbox, now).first->second + 300) {
     return queue::Deferral{.signature = 4, .text = "later"};

@@ -192,7 +192,8 @@ class ReceiverSim {
     }
     if (verdict.wait) ++mail.extra_attempts;
     const double wait = verdict.wait ? absl::ToDoubleSeconds(*verdict.wait) : 330;
-    if (wait > 0) mail.due = now() + wait;
+    // Mail that loses its place waits behind two minutes of the mailing.
+    if (wait > 0) mail.due = now() + std::max(wait, attempt.bulk ? 120.0 : 0);
     attempt.node.queues[attempt.bulk ? 1 : 0].insert(mail);
   }
 
