@@ -9,9 +9,9 @@ namespace {
 constexpr uint32_t kFirstConnections = 2;
 constexpr uint32_t kFirstConfiguredConnections = 20;
 // Under the default ceiling, growth slows here: a rate limit refuses all messages under way.
-constexpr uint32_t kSlowStartEnd = 10;
+constexpr uint32_t kSlowStartEnd = 8;
 // In deliveries on each connection.
-constexpr uint32_t kRoundsPerIncrease = 2;
+constexpr uint32_t kRoundsPerIncrease = 4;
 constexpr uint32_t kRoundsBeforeRetest = 25;
 constexpr uint32_t kRetestDoublingsMax = 2;
 

@@ -63,7 +63,7 @@ void AdaptiveRate::OnDelivery(absl::Duration began, absl::Duration now) {
       rate_ = fast;
       break;
     case Growth::kSearch:
-      rate_ = std::min(fast, base_ * std::exp(cubic));
+      rate_ = std::min(fast, base_ * std::exp(cubic - time / 2));
       break;
     case Growth::kNearLimit:
       rate_ = std::min(fast, base_ * std::exp((1 - kNearPart) * cubic));

@@ -20,7 +20,7 @@ constexpr absl::Duration kLongWait = absl::Seconds(5);
 constexpr absl::Duration kInUseFor = absl::Seconds(5);
 constexpr absl::Duration kBacklogAfter = absl::Milliseconds(200);
 
-// The lowest byte of a value of Usage().
+// The lowest byte of a value of Usage(). 0: the node probes a closed receiver from a shared address.
 constexpr uint64_t kUsageFlags = 0xff;
 constexpr uint64_t kUsageDelivers = 0x80;
 constexpr uint64_t kUsageHolderWaits = 0x40;
@@ -97,6 +97,12 @@ uint32_t ReceiverLimits::RoomAt(Entry& entry, const std::string& name) {
   if (source.busy >= connections) {
     source.full_at = now_;
     return 0;
+  }
+  if (source.limit.is_closed()) {
+    // One node probes for all that use the address.
+    const PeerUse peers = PeerUseOf(entry.receiver.id, name);
+    if (peers.delivering == 0 && peers.holder_waits && !name.empty()) return 0;
+    if (peers.delivering > 0 && now_ - source.used > kStalledAfter) source.limit.EndWait();
   }
   const uint32_t messages = source.limit.Messages(now_);
   if (messages == 0) source.limited_at = now_;
@@ -284,7 +290,7 @@ std::vector<uint64_t> ReceiverLimits::Usage(size_t count_max) const {
       const uint64_t flags = std::min(source.busy, kUsageConnections) |
                              (limit.last_delivery() > lately ? kUsageDelivers : 0) |
                              (waits && name.empty() ? kUsageHolderWaits : 0);
-      if (flags == 0) continue;
+      if (flags == 0 && !(waits && limit.is_closed())) continue;
       used.emplace_back(-limit.rate().DeliveryRate(now_) - (waits ? 1 : 0),
                         UsageHash(id, name) | flags);
     }
@@ -302,7 +308,7 @@ void ReceiverLimits::SetPeerUsage(std::string own_address, std::span<const uint6
     PeerUse& use = peer_usage_[value & ~kUsageFlags];
     use.connections += value & kUsageConnections;
     if ((value & kUsageDelivers) != 0) ++use.delivering;
-    if ((value & kUsageHolderWaits) != 0) use.holder_waits = true;
+    if ((value & kUsageHolderWaits) != 0 || (value & kUsageFlags) == 0) use.holder_waits = true;
   }
 }
 

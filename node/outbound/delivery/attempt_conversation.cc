@@ -602,6 +602,8 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
 void AttemptConversation::RetireIfSpent() {
   const queue::ReceiverLease* const lease = task_->lease();
   if (lease != nullptr && connection_->messages() >= lease->messages_max) connection_->Retire();
+  // The receiver may have refused the session, and not the message.
+  if (receiver_.stops() && connection_->messages() == 1) connection_->Retire();
   // Other mail need not go without what this session lacks, unless the host is like that.
   const smtp::Endpoint& host = connection_->remote().endpoint;
   if (connection_->lacks().any() && !runner_.troubles_.IsLasting(host, runner_.clock_.Now())) {

@@ -126,7 +126,11 @@ boost::asio::awaitable<PathResult> RunConnectProbe(ProbeTarget target, RouteProb
     *one = std::min(*one, kConnectProbeTimeout);
   }
   if (plan.hops.size() > kConnectProbeHostsMax) plan.hops.resize(kConnectProbeHostsMax);
+  const bool spares_receiver =
+      NeedsRareProbes(*task.policy, task.destination, task.sender.value_or(""));
   for (const smtp::NextHop& hop : plan.hops) {
+    // Its other hosts would only count further refusals.
+    if (spares_receiver && furthest.refused && !furthest.permanent) break;
     smtp::Connection::Opened opened = co_await OpenForProbe(target, task, hop);
     if (opened.connection != nullptr) {
       furthest = OffersOf(opened.connection->capabilities());

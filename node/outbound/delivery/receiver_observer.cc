@@ -79,16 +79,16 @@ void ReceiverObserver::OnDeferral(const smtp::Endpoint& host, queue::Deferral de
   if (lease == nullptr) return;
   const bool may_be_message_limit =
       deferral.ends_session && deferral.messages_before > 0 && deferral.stage == Stage::kMail;
-  const bool is_refusal = !may_be_message_limit && deferral.words != Words::kOther &&
-                          (deferral.words == Words::kLimit || deferral.stage == Stage::kGreeting ||
-                           deferral.ends_session);
+  const bool is_refusal = deferral.words == Words::kLimit ||
+                          (deferral.words == Words::kUnknown && !may_be_message_limit &&
+                           (deferral.stage == Stage::kGreeting || deferral.ends_session));
   // The repeat of a throttled message asks a second host, in case only the first is overloaded.
   const bool is_expected =
       lease->probe > 0 || (lease->has_worked && (task_.extra_attempts == 0 || refusing_));
   stops_ |= (is_refusal && is_expected && !is_configured_) ||
             (deferral.signature == lease->rate_signature && (is_expected || may_be_message_limit));
   stops_ |= deferral.blocks_address && lease->probe > 0;
-  if (is_refusal && !refusing_) refusing_ = host;
+  if (is_refusal && !may_be_message_limit && !refusing_) refusing_ = host;
   std::optional<queue::Deferral>& first = feedback_.deferral;
   if (first && first->signature == deferral.signature) {
     first->was_repeated |= deferral.messages_before != first->messages_before;

@@ -35,7 +35,8 @@ bool ReceiverEntry::Enter(AttemptTask& task, bool has_source, const TakeTurn& ta
   if (!has_room && is_bound && limits.LimitOf(*receiver, name).is_closed()) {
     // Only this mail needs that address, so other mail goes first.
     const absl::Duration wait = limits.LimitOf(*receiver, name).wait_until() - limits.now();
-    task.postponed_until = parts_.clock.Now() + std::max(wait, absl::Seconds(5));
+    task.postponed_until =
+        parts_.clock.Now() + std::max(wait, std::min(receiver->wait_max, absl::Minutes(1)));
   } else if (!has_room || (source != nullptr && !source->is_shaped())) {
     limits.SetSources(*receiver, task.mailer.subqueue.stream, {{name}});
   }
@@ -110,8 +111,10 @@ void ReceiverEntry::Tick() {
     const std::optional<HeardBeat> heard = parts_.peers.beats().Of(peer);
     if (!heard || parts_.clock.SinceBoot() - heard->heard > AddressHolders::kClaimLifetime)
       continue;
-    const auto& usage = heard->beat.receiver_usage();
-    of_peers.insert(of_peers.end(), usage.begin(), usage.end());
+    for (const uint64_t value : heard->beat.receiver_usage()) {
+      // Of the nodes that would probe from one address, the lowest does.
+      if (static_cast<uint8_t>(value) != 0 || peer < parts_.self) of_peers.push_back(value);
+    }
   }
   limits.SetPeerUsage(own_address_, of_peers);
   if (!parts_.level.Has(Feature::kAdaptiveLimits)) return;
