@@ -20,13 +20,18 @@ constexpr absl::Duration kWaitBesidePeerMax = absl::Seconds(16);
 constexpr absl::Duration kProbeTimeMax = absl::Seconds(30);
 constexpr absl::Duration kWorkedWithin = absl::Minutes(1);
 constexpr absl::Duration kBlockTimeToClose = absl::Seconds(45);
-constexpr size_t kMailboxesToClose = 3;
+constexpr uint32_t kMailboxesToClose = 3;
+constexpr size_t kRefusedMailboxesMax = 32;
 constexpr uint32_t kRoundsOfCostlyClosure = 3;
 constexpr uint32_t kRoundsOfLongClosure = 6;
 // Until then, other nodes compare their view of an unavailable receiver with ours.
 constexpr uint32_t kRoundsAsPathFailure = 3;
 // A message's own waits, in case the refusals are about it.
 constexpr absl::Duration kMessageWaits[] = {{}, absl::Seconds(3), absl::Seconds(30)};
+
+absl::Duration WaitOfRound(uint32_t round, const Receiver& receiver) {
+  return std::min(kFirstWait * (1 << std::min(round - 1, 20u)), receiver.wait_max);
+}
 
 }  // namespace
 
@@ -44,6 +49,18 @@ uint32_t AdaptiveLimit::Messages(absl::Duration now) {
   if (rounds_ == 0) return rate_.Available(now);
   if (now < wait_until_ || now < probe_began_ + kProbeTimeMax) return 0;
   return is_closed() ? 1 : std::min(rate_.Available(now), 1u);
+}
+
+absl::Duration AdaptiveLimit::RepeatWait(uint64_t mailbox, absl::Duration now) const {
+  if (rounds_ < kRoundsOfCostlyClosure || std::ranges::count(refused_mailboxes_, mailbox) == 0)
+    return {};
+  return repeat_until_ - now;
+}
+
+void AdaptiveLimit::OnDomain(uint64_t domain) {
+  if (rounds_ == 0 || !classifier_.AdmitSecondDomain(domain)) return;
+  EndWait();
+  rate_.Remove();
 }
 
 void AdaptiveLimit::OnBegin(absl::Duration now) {
@@ -89,16 +106,20 @@ void AdaptiveLimit::OnDelivery(const Receiver& receiver, const Load& load, absl:
   was_closed_ = rounds_ >= kRoundsOfLongClosure;
   if (rounds_ >= kRoundsOfCostlyClosure) rate_.GrowSlowly();
   if (was_closed_) rate_.Restart(now);
-  rounds_ = 0;
-  refused_mailboxes_.clear();
+  EndWait();
+  rounds_ = repeat_rounds_ = newly_refused_ = 0;
 }
 
 void AdaptiveLimit::Slow(const Receiver& receiver, const ReceiverFeedback& feedback,
                          const Load& load, absl::Duration now, ThrottleVerdict* verdict) {
   const bool is_greeting = feedback.deferral->stage == Deferral::Stage::kGreeting;
-  RememberLatest(feedback.mailbox, kMailboxesToClose, &refused_mailboxes_);
+  const bool is_known =
+      !is_greeting && RememberLatest(feedback.mailbox, kRefusedMailboxesMax, &refused_mailboxes_);
+  const bool is_repeat = is_known && feedback.attempts > 0;
+  if (!is_known || (!is_repeat && feedback.deferral->stage == Deferral::Stage::kMail))
+    ++newly_refused_;
   if (load.began <= round_began_) return;
-  const bool concerns_all = is_greeting || refused_mailboxes_.size() == kMailboxesToClose;
+  const bool concerns_all = is_greeting || newly_refused_ >= kMailboxesToClose;
   if (classifier_.Refutes(feedback, {rounds_, rate_.rate(), was_closed_}, now)) {
     rounds_ = 0;
     rate_.Remove();
@@ -109,25 +130,38 @@ void AdaptiveLimit::Slow(const Receiver& receiver, const ReceiverFeedback& feedb
     if (!is_closed()) rate_.GiveBack();
     return;
   }
-  if (!concerns_all && feedback.attempts >= 2) return;
+  if (is_repeat && !concerns_all && feedback.attempts >= 2) return;
+  if (is_repeat && rounds_ >= kRoundsOfCostlyClosure) {
+    repeat_rounds_ = std::max(repeat_rounds_, rounds_) + 1;
+    repeat_until_ = now + WaitOfRound(repeat_rounds_, receiver);
+    return;
+  }
   const bool is_about_rate = verdict->kind == Throttling::kRate && !is_greeting;
   if (rounds_ == 0 && (is_about_rate || now - last_delivery_ < kWorkedWithin)) {
     rate_.Lower(receiver.recovery_interval, now);
     verdict->lowered_rate = true;
   }
+  // Something else has delayed this probe, and the receiver is still closed.
+  if (is_closed() && now - wait_until_ > kProbeTimeMax) ++rounds_;
   if (rounds_ == 0 || concerns_all) ++rounds_;
   Wait(receiver, load, now);
+  // Only a repeat can show that unknown words mean greylisting.
+  if (rounds_ > kRoundsOfCostlyClosure && !is_greeting &&
+      !classifier_.IsSuspect(*feedback.deferral)) {
+    repeat_until_ = wait_until_ + kFirstWait;
+  }
 }
 
 void AdaptiveLimit::OnBlock(const Receiver& receiver, const ReceiverFeedback& feedback,
                             const Load& load, absl::Duration now) {
   if (blocked_since_ <= load.any_delivery) {
     blocked_since_ = now;
-    refused_mailboxes_.clear();
+    newly_refused_ = 0;
   }
-  RememberLatest(feedback.mailbox, kMailboxesToClose, &refused_mailboxes_);
+  if (!RememberLatest(feedback.mailbox, kRefusedMailboxesMax, &refused_mailboxes_))
+    ++newly_refused_;
   if (receiver.is_configured || now - blocked_since_ < kBlockTimeToClose ||
-      refused_mailboxes_.size() < kMailboxesToClose || load.began <= round_began_) {
+      newly_refused_ < kMailboxesToClose || load.began <= round_began_) {
     return;
   }
   rounds_ = std::max(rounds_ + 1, kRoundsOfLongClosure);
@@ -137,7 +171,7 @@ void AdaptiveLimit::OnBlock(const Receiver& receiver, const ReceiverFeedback& fe
 
 void AdaptiveLimit::Wait(const Receiver& receiver, const Load& load, absl::Duration now) {
   round_began_ = now;
-  absl::Duration wait = std::min(kFirstWait * (1 << std::min(rounds_ - 1, 20u)), receiver.wait_max);
+  absl::Duration wait = WaitOfRound(rounds_, receiver);
   if (load.works_for_peer) wait = std::min(wait, kWaitBesidePeerMax);
   wait_until_ = now + wait;
 }
@@ -145,9 +179,10 @@ void AdaptiveLimit::Wait(const Receiver& receiver, const Load& load, absl::Durat
 ThrottleVerdict AdaptiveLimit::OnEnd(const Receiver& receiver, const ReceiverFeedback& feedback,
                                      const Load& load, absl::Duration now) {
   if (load.began >= probe_began_) probe_began_ = -absl::InfiniteDuration();
-  if (!feedback.begun) rate_.GiveBack();
+  if (!feedback.begun && !is_closed()) rate_.GiveBack();
   const bool has_worked = load.works_for_peer || now - last_delivery_ < kWorkedWithin;
   if (feedback.delivered) {
+    std::erase(refused_mailboxes_, feedback.mailbox);
     classifier_.OnDelivery(feedback);
     OnDelivery(receiver, load, now);
   }
@@ -174,6 +209,7 @@ ThrottleVerdict AdaptiveLimit::OnEnd(const Receiver& receiver, const ReceiverFee
     verdict.wait = absl::ZeroDuration();
   } else if (feedback.extra_attempts < std::size(kMessageWaits)) {
     verdict.wait = kMessageWaits[feedback.extra_attempts];
+    if (verdict.kind >= Throttling::kOneMailbox) verdict.wait = std::max(*verdict.wait, kFirstWait);
   } else if (is_closed()) {
     verdict.wait = kMessageWaits[std::size(kMessageWaits) - 1];
   }

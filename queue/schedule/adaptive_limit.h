@@ -6,7 +6,8 @@
 //   - A reply about rate sets or lowers a rate (adaptive_rate.h), once for all attempts that were
 //     under way. After a short wait, one attempt probes the receiver.
 //   - Each refused probe doubles the wait, and the receiver is then *closed*. Refusals of one or
-//     two messages close nothing: that mail returns to its retry schedule.
+//     two messages close nothing: that mail returns to its retry schedule. Mail that was
+//     refused already has a wait of its own, so that it cannot keep other mail out.
 //
 // Threads: as its owner; pure. Times are since boot.
 #pragma once
@@ -41,10 +42,14 @@ class AdaptiveLimit {
   void OnBegin(absl::Duration now);
   ThrottleVerdict OnEnd(const Receiver& receiver, const ReceiverFeedback& feedback,
                         const Load& load, absl::Duration now);
+  // Positive if a retry for this mailbox must leave the next probe to other mail.
+  absl::Duration RepeatWait(uint64_t mailbox, absl::Duration now) const;
+  // Mail for this domain waits. It probes at once if all refusals were for one other domain.
+  void OnDomain(uint64_t domain);
   // Forgets what the receiver has said.
   void Reset(const Receiver& receiver);
   // The next probe may begin now.
-  void EndWait() { wait_until_ = -absl::InfiniteDuration(); }
+  void EndWait() { wait_until_ = repeat_until_ = -absl::InfiniteDuration(); }
 
   uint32_t connections() const { return connections_; }
   bool has_connection_limit() const { return refused_above_ > 0; }
@@ -80,8 +85,11 @@ class AdaptiveLimit {
   uint32_t credit_ = 0;  // Deliveries at the limit since it changed.
 
   uint32_t rounds_ = 0;
-  bool was_closed_ = false;  // For long, before the last delivery.
-  std::vector<uint64_t> refused_mailboxes_;
+  bool was_closed_ = false;                  // For long, before the last delivery.
+  std::vector<uint64_t> refused_mailboxes_;  // The latest, until they accept mail.
+  uint32_t newly_refused_ = 0;               // Mailboxes, since the last delivery.
+  uint32_t repeat_rounds_ = 0;
+  absl::Duration repeat_until_ = -absl::InfiniteDuration();
   absl::Duration round_began_ = -absl::InfiniteDuration();
   absl::Duration wait_until_ = -absl::InfiniteDuration();
   absl::Duration probe_began_ = -absl::InfiniteDuration();

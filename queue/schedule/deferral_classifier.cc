@@ -54,6 +54,7 @@ void DeferralClassifier::OnDelivery(const ReceiverFeedback& feedback) {
   trial_.comparisons = 0;
   RememberLatest(feedback.domain, kDomainsRemembered, &served_domains_);
   std::erase(deferred_domains_, feedback.domain);
+  if (unserved_domain_ == feedback.domain) unserved_domain_.reset();
 }
 
 bool DeferralClassifier::IsMessageLimit(const Deferral& deferral, absl::Duration now) {
@@ -71,11 +72,33 @@ bool DeferralClassifier::IsMessageLimit(const Deferral& deferral, absl::Duration
 
 // Anybody can name a receiver's hosts in the MX records of a domain that it does not serve.
 bool DeferralClassifier::ConcernsOneDomain(const ReceiverFeedback& feedback) {
-  if (feedback.deferral->stage != Deferral::Stage::kLater || served_domains_.empty() ||
-      std::ranges::count(served_domains_, feedback.domain) > 0 || feedback.attempts > 0) {
+  if (feedback.deferral->stage != Deferral::Stage::kLater ||
+      std::ranges::count(served_domains_, feedback.domain) > 0) {
     return false;
   }
-  return RememberLatest(feedback.domain, kDomainsRemembered, &deferred_domains_);
+  if (feedback.attempts == 0 &&
+      RememberLatest(feedback.domain, kDomainsRemembered, &deferred_domains_)) {
+    unserved_domain_ = feedback.domain;
+  }
+  return !served_domains_.empty() && unserved_domain_ == feedback.domain;
+}
+
+bool DeferralClassifier::AdmitSecondDomain(uint64_t domain) {
+  if (!served_domains_.empty() || deferred_domains_.size() != 1 || deferred_domains_[0] == domain)
+    return false;
+  served_domains_.push_back(domain);
+  return true;
+}
+
+bool DeferralClassifier::ConcernsOneMailbox(const ReceiverFeedback& feedback, absl::Duration now) {
+  const Deferral& deferral = *feedback.deferral;
+  if (deferral.stage != Deferral::Stage::kLater || deferral.signature == rate_signature_ ||
+      IsSuspect(deferral))
+    return false;
+  const bool is_same = std::exchange(lone_mailbox_, feedback.mailbox) == feedback.mailbox;
+  // Several messages for one mailbox count, or all of them would be offered at full speed.
+  return now - std::exchange(lone_mailbox_at_, now) > absl::Minutes(1) ||
+         (is_same && feedback.attempts > 0);
 }
 
 bool DeferralClassifier::IsWidespread(const ReceiverFeedback& feedback,
@@ -127,10 +150,12 @@ Throttling DeferralClassifier::Classify(const ReceiverFeedback& feedback,
   }
   // Behind NAT, other nodes may have all connections: an early refusal is not always about rate.
   if (is_early) return Throttling::kRate;
+  if (ConcernsOneMailbox(feedback, around.now)) return Throttling::kOneMailbox;
   // Sessions that began together also reach a rate limit together.
   if (!is_known_rate && messages_max_until_ - around.now > kConclusionLifetime - absl::Seconds(5)) {
     messages_max_until_ = around.now;
   }
+  if (!is_known_rate) trial_ = {.round_position = trial_.round_position};
   rate_signature_ = deferral.signature;
   return Throttling::kRate;
 }

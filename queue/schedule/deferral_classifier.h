@@ -15,6 +15,7 @@
 #include <absl/time/time.h>
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "queue/schedule/receiver_types.h"
@@ -44,7 +45,12 @@ class DeferralClassifier {
   // Call for each refused probe. True: other mail is to be offered at once, because the reply may
   // concern only this message.
   bool WantsComparison(const ReceiverFeedback& feedback);
+  // True, once, if the receiver has accepted nothing and refused only one other domain.
+  bool AdmitSecondDomain(uint64_t domain);
 
+  bool IsSuspect(const Deferral& deferral) const {
+    return deferral.signature == suspect_signature_;
+  }
   // Of the reply that is known to be about rate; 0: none.
   uint64_t rate_signature() const { return rate_signature_; }
   // The receiver's limit of messages on one connection, or UINT32_MAX.
@@ -55,6 +61,7 @@ class DeferralClassifier {
  private:
   bool IsMessageLimit(const Deferral& deferral, absl::Duration now);
   bool ConcernsOneDomain(const ReceiverFeedback& feedback);
+  bool ConcernsOneMailbox(const ReceiverFeedback& feedback, absl::Duration now);
   void CountFirstAttempt(bool is_deferred);
   bool IsWidespread(const ReceiverFeedback& feedback, const Circumstances& around);
 
@@ -67,6 +74,9 @@ class DeferralClassifier {
   // The latest domains with a delivery, and with deferrals but no delivery.
   std::vector<uint64_t> served_domains_;
   std::vector<uint64_t> deferred_domains_;
+  std::optional<uint64_t> unserved_domain_;  // The last that had several.
+  uint64_t lone_mailbox_ = 0;
+  absl::Duration lone_mailbox_at_ = -absl::InfiniteDuration();
 
   // Unknown replies. Positions are values of `first_deliveries_`.
   uint64_t first_deliveries_ = 0;  // Greylisting accepts only retries, so these do not count.

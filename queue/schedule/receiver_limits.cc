@@ -20,7 +20,7 @@ constexpr absl::Duration kLongWait = absl::Seconds(5);
 constexpr absl::Duration kInUseFor = absl::Seconds(5);
 constexpr absl::Duration kBacklogAfter = absl::Milliseconds(200);
 
-// The lowest byte of a value of Usage(). 0: the node probes a closed receiver from a shared address.
+// The lowest byte of a value of Usage(). 0: the node probes from a shared address.
 constexpr uint64_t kUsageFlags = 0xff;
 constexpr uint64_t kUsageDelivers = 0x80;
 constexpr uint64_t kUsageHolderWaits = 0x40;
@@ -98,7 +98,7 @@ uint32_t ReceiverLimits::RoomAt(Entry& entry, const std::string& name) {
     source.full_at = now_;
     return 0;
   }
-  if (source.limit.is_closed()) {
+  if (source.limit.rounds() > 0) {
     // One node probes for all that use the address.
     const PeerUse peers = PeerUseOf(entry.receiver.id, name);
     if (peers.delivering == 0 && peers.holder_waits && !name.empty()) return 0;
@@ -251,6 +251,12 @@ PermitWait ReceiverLimits::WaitAt(const std::string& id, const std::string& stre
   }
   if (now_ - source->full_at < kSourcesLifetime) return {Why::kConnections, now_, limit.reply()};
   return {};
+}
+
+void ReceiverLimits::OnDomain(const std::string& id, uint64_t domain) {
+  const auto found = now_ < closed_until_ ? entries_.find(id) : entries_.end();
+  if (found == entries_.end()) return;
+  for (auto& [name, source] : found->second.sources) source.limit.OnDomain(domain);
 }
 
 bool ReceiverLimits::Reset(const std::string& id) {

@@ -62,6 +62,8 @@ class ReceiverLimits {
   // The reference is valid until the next call.
   AdaptiveLimit& LimitOf(const Receiver& receiver, const std::string& source);
 
+  // See AdaptiveLimit.
+  void OnDomain(const std::string& id, uint64_t domain);
   // Forgets what the receiver has said. Returns whether it had throttled.
   bool Reset(const std::string& id);
   // The policy has changed: its bounds are read again, and configured hosts are probed at once.
@@ -119,7 +121,7 @@ class ReceiverLimits {
   struct PeerUse {
     uint32_t delivering = 0;  // Nodes.
     uint32_t connections = 0;
-    bool holder_waits = false;
+    bool holder_waits = false;  // Or another node probes in its place.
   };
 
   Entry& FindOrAdd(const Receiver& receiver);

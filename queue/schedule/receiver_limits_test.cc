@@ -85,6 +85,7 @@ TEST_F(ReceiverLimitsTest, AnIdleConnectionIsClosedForAnotherHost) {
 TEST_F(ReceiverLimitsTest, ARoundLowersOnceAndAnEarlierDeliveryDoesNotEndTheWait) {
   GrowTo(4);
   const std::vector<ReceiverLease> leases = Fill();
+  EXPECT_EQ(Defer(leases[3], kTooFast).kind, Throttling::kOneMailbox);
   EXPECT_TRUE(Defer(leases[0], kTooFast).lowered_rate);
   EXPECT_FALSE(Defer(leases[1], kTooFast).lowered_rate);
   Deliver(leases[2]);
@@ -107,13 +108,13 @@ TEST_F(ReceiverLimitsTest, WaitsGrowWhileNothingIsAcceptedUntilAnOperatorAsks) {
   EXPECT_EQ(limits_.Room(receiver_, ""), 2u);
 }
 
-TEST_F(ReceiverLimitsTest, OneMessageClosesNothingAndReturnsToItsSchedule) {
+TEST_F(ReceiverLimitsTest, OneMessageLowersNothingAndReturnsToItsSchedule) {
   for (uint32_t i = 0; i < 6; ++i) {
     const ThrottleVerdict verdict =
         limits_.End(BeginWhenAllowed(), {.deferral = kTooFast, .attempts = i, .extra_attempts = i});
     EXPECT_EQ(verdict.wait.has_value(), i < 3);
   }
-  EXPECT_FALSE(limit().is_closed());
+  EXPECT_EQ(limit().rate().rate(), 0);
 }
 
 TEST_F(ReceiverLimitsTest, TwoSessionsThatEndAlikeSetTheMessagesOnAConnection) {
@@ -132,18 +133,28 @@ TEST_F(ReceiverLimitsTest, UnknownWordsAreAboutRateOnlyAmidDeliveries) {
   EXPECT_EQ(Defer(BeginWhenAllowed(), kLater).kind, Throttling::kRate);
 }
 
-TEST_F(ReceiverLimitsTest, ADomainThatTheReceiverDoesNotServeLowersItsRateOnlyOnce) {
+TEST_F(ReceiverLimitsTest, ADomainThatTheReceiverDoesNotServeLowersNothing) {
   GrowTo(5);
   Defer(BeginWhenAllowed(), kTooFast, 666);
   for (int i = 0; i < 20; ++i) {
     ASSERT_EQ(Defer(BeginWhenAllowed(), kTooFast, 666).kind, Throttling::kOneDomain);
   }
-  EXPECT_FALSE(limit().is_closed());
+  EXPECT_EQ(limit().rate().rate(), 0);
+}
+
+TEST_F(ReceiverLimitsTest, ASecondDomainProbesWhatTheFirstHasClosed) {
+  for (int i = 0; i < 8; ++i) Defer(BeginWhenAllowed(), kTooFast, 666);
+  limits_.OnDomain("mx", 666);
+  EXPECT_EQ(limits_.Room(receiver_, ""), 0u);
+  limits_.OnDomain("mx", 1);
+  Wait(1);
+  EXPECT_EQ(Defer(Begin(), kTooFast, 666).kind, Throttling::kOneDomain);
+  EXPECT_EQ(limits_.Room(receiver_, ""), 1u);
 }
 
 TEST_F(ReceiverLimitsTest, AWrittenRecoveryIntervalRestoresTenths) {
   receiver_.recovery_interval = absl::Seconds(20);
-  Defer(BeginWhenAllowed(), kTooFast);
+  for (int i = 0; i < 2; ++i) Defer(BeginWhenAllowed(), kTooFast);
   for (const double rate : {0.5, 0.6, 0.7, 0.8, 0.9, 0.0}) {
     Deliver(BeginWhenAllowed());
     EXPECT_NEAR(limit().rate().rate(), rate, 1e-9);

@@ -88,6 +88,7 @@ enum class Throttling : uint8_t {
   kMessagesPerConnection,
   kRate,
   kUnavailable,  // No session works. It may be a rate limit, an outage or this node's network.
+  kOneMailbox,   // A limit that no other mail has met yet.
   kOneDomain,    // A limit for a domain whose mail the receiver has never accepted.
 };
 

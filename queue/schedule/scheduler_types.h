@@ -33,8 +33,8 @@ struct DestinationLimits {
   std::shared_ptr<const PausedTimes> paused;
   // When its sender is told of a delay. Zero: never.
   absl::Duration delay_notice_after = {};
-  // `concurrency_max` is not shared among nodes: it is the sum of the default ceilings of the source
-  // addresses (Receiver::connections_max).
+  // `concurrency_max` is not shared among nodes: it is the sum of the default ceilings of the
+  // source addresses (Receiver::connections_max).
   bool per_address = false;
 };
 

@@ -178,6 +178,19 @@ TEST_F(ClosedReceiverTest, OneThrottledMessageReturnsToItsScheduleAndDelaysNoOth
   EXPECT_LE(refusals_, 10);
 }
 
+TEST_F(ClosedReceiverTest, AFewRefusedMessagesAtAQuietReceiverDelayNoOther) {
+  Start();
+  refuses_ = [last = sent_ + 15](const RemoteStep& step) { return TokenOf(step.sender) <= last; };
+  Close(Stage::kDot, "421 Zukalo");
+  Send(15);
+  for (int round = 0; round < 3; ++round) {
+    RunFor(absl::Minutes(10));
+    Send(3);
+    RunFor(absl::Seconds(20));
+    ASSERT_EQ(mail_.Open(), 15U) << "round " << round;
+  }
+}
+
 TEST_F(ClosedReceiverTest, ACrashCausesNoBurstFromTheOtherAddresses) {
   constexpr absl::Duration kWindow = absl::Seconds(10);
   constexpr int64_t kAllowed = 5;

@@ -65,8 +65,8 @@ class DotWitness {
                                 absl::Time now) = 0;
 };
 
-// An attempt's place in the adaptive limit of its receiver. Written in the apply context, before the
-// attempt connects and after it has ended.
+// An attempt's place in the adaptive limit of its receiver. Written in the apply context, before
+// the attempt connects and after it has ended.
 struct ReceiverUse {
   queue::Receiver receiver;
   std::optional<queue::ReceiverLease> lease;  // Absent while the hosts are unknown.

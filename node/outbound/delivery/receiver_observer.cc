@@ -130,6 +130,8 @@ void ReceiverObserver::OnTransaction(uint32_t messages, smtp::TransactionResult*
 queue::ReceiverFeedback ReceiverObserver::Feedback(
     const std::vector<smtp::RecipientOutcome>& outcomes) const {
   queue::ReceiverFeedback feedback = feedback_;
+  // That host may never have worked.
+  if (bypassed_ && !task_.lease()->has_worked) feedback.deferral.reset();
   if (!feedback.deferral || feedback.delivered) return feedback;
   // Another host has answered for the mail, or the attempt was stopped.
   const auto is_deferral = [this](const smtp::RecipientOutcome& one) {

@@ -14,7 +14,7 @@
 
 namespace holdfast::node {
 
-// nullopt if the outcome cannot be throttling. `has_mailboxes`: the host is a primary or speaks LMTP.
+// nullopt if the outcome cannot be throttling. `has_mailboxes`: a primary or an LMTP server.
 std::optional<queue::Deferral> DeferralOf(const smtp::RecipientOutcome& one, bool has_mailboxes);
 
 class ReceiverObserver {

@@ -9,8 +9,8 @@
 //   4. the address of the connection that is probably still open;
 //   5. the one that this node has not used for the longest time.
 // Addresses that the receiver has refused for this unit come last. Each address is also within its
-// adaptive limit. Outside pools, mail that a limit holds back uses another node's address only while
-// that node does not need it, and never to get past a receiver that has closed.
+// adaptive limit. Outside pools, mail that a limit holds back uses another node's address only
+// while that node does not need it, and never to get past a receiver that has closed.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything in Parts outlives it.

@@ -459,6 +459,8 @@ void GroupDuties::Launch(std::shared_ptr<AttemptTask> task, const queue::UnitKey
     return scheduler_.EnterReceiver(key, attempt_id, receiver);
   };
   if (!parts_.receivers->Prepare(task, has_source, take_turn)) return ReportNotSent(task);
+  if (const auto reply = parts_.receivers->SkipRepeat(*task))
+    return FailWithoutAttempt(task, *reply);
   if (options_.dot_notes) task->witness = options_.dot_notes->Begin(*task, KeyOf(task->attempt_id));
   // Over a connection that is open its dot follows soon, and need not wait then. One that has yet
   // to connect may take minutes, in which a crash would leave in doubt what nobody has sent.

@@ -14,6 +14,10 @@ namespace {
 
 constexpr size_t kReceiversPerBeatMax = 64;
 
+uint64_t MailboxHashOf(const AttemptTask& task) {
+  return std::hash<std::string>()(task.recipients.front().recipient.mailbox);
+}
+
 }  // namespace
 
 bool ReceiverEntry::Enter(AttemptTask& task, bool has_source, const TakeTurn& take_turn) {
@@ -27,6 +31,7 @@ bool ReceiverEntry::Enter(AttemptTask& task, bool has_source, const TakeTurn& ta
     Finish(task, {.begun = false});  // DNS has changed.
     *task.receiver = {};
   }
+  parts_.permits.receivers().OnDomain(receiver->id, std::hash<std::string>()(task.destination));
   if (!take_turn(receiver->id) || !has_source) return false;
   queue::ReceiverLimits& limits = parts_.permits.receivers();
   const bool is_bound = source != nullptr && source->IsBound();
@@ -69,11 +74,25 @@ bool ReceiverEntry::Prepare(const std::shared_ptr<AttemptTask>& task, bool has_s
   return true;
 }
 
+std::optional<std::string> ReceiverEntry::SkipRepeat(AttemptTask& task) {
+  if (task.lease() == nullptr || task.attempts_before == 0 || task.tests_first_hop)
+    return std::nullopt;
+  queue::ReceiverLimits& limits = parts_.permits.receivers();
+  const queue::AdaptiveLimit& limit = limits.LimitOf(task.receiver->receiver, task.lease()->source);
+  const absl::Duration wait = limit.RepeatWait(MailboxHashOf(task), limits.now());
+  if (wait <= absl::ZeroDuration()) return std::nullopt;
+  std::string reply = limit.reply();
+  Finish(task, {.begun = false});
+  task.receiver->verdict = {.wait = wait, .may_be_path_failure = false};
+  task.source = nullptr;
+  return reply;
+}
+
 void ReceiverEntry::Finish(const AttemptTask& task, queue::ReceiverFeedback feedback) {
   if (task.receiver == nullptr || std::exchange(task.receiver->is_returned, true)) return;
   const queue::ReceiverLease* const lease = task.lease();
   if (lease == nullptr) return;
-  feedback.mailbox = std::hash<std::string>()(task.recipients.front().recipient.mailbox);
+  feedback.mailbox = MailboxHashOf(task);
   feedback.domain = std::hash<std::string>()(task.destination);
   feedback.attempts = task.attempts_before;
   feedback.extra_attempts = task.extra_attempts;

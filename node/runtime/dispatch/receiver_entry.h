@@ -38,6 +38,9 @@ class ReceiverEntry {
   // Takes the lease now if the receiver is known, and otherwise when the attempt has looked up its
   // hosts. Call after SourceEntry::Prepare(), with its result. False: the attempt must not begin.
   bool Prepare(const std::shared_ptr<AttemptTask>& task, bool has_source, TakeTurn take_turn);
+  // Call after Prepare(). If the mail is to leave the probe of a closed receiver to mail that was
+  // not refused yet, returns the reply with which it is deferred instead.
+  std::optional<std::string> SkipRepeat(AttemptTask& task);
   // Returns the lease and sets the task's verdict. Only the first call counts.
   void Finish(const AttemptTask& task, queue::ReceiverFeedback feedback);
   // An operator has asked for attempts of this sender's mail.

@@ -91,7 +91,14 @@ class ReceiverSim {
     }
   }
 
-  void Start(Node& node, const Mail& mail, bool bulk) {
+  void Start(Node& node, Mail mail, bool bulk) {
+    const absl::Duration wait =
+        node.permits.receivers().LimitOf(route_.receiver, "").RepeatWait(mail.mailbox, loop_.now());
+    if (wait > absl::ZeroDuration()) {
+      mail.due = now() + absl::ToDoubleSeconds(wait) + 0.001;
+      node.queues[bulk ? 1 : 0].insert(mail);
+      return;
+    }
     Slot& slot = *std::ranges::min_element(node.slots, {}, [time = now()](const Slot& one) {
       return std::pair(one.is_busy, one.open_until < time);
     });
