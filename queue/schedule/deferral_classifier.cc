@@ -11,6 +11,9 @@ constexpr size_t kWidespreadMailboxes = 3;
 // Deferrals with more deliveries between them are not widespread.
 constexpr uint64_t kWidespreadGap = 25;
 constexpr int kFallingRoundsToRefute = 7;
+// A round counts twice below this part of the rate before it, or below this rate.
+constexpr double kSteepFall = 0.7;
+constexpr double kSuspectRateMin = 0.2;
 constexpr int kPreferencesToRefute = 2;
 constexpr int kComparisonsMax = 2;
 // Without one of these runs, an unconfirmed reply has always been there, and closes nothing.
@@ -103,6 +106,8 @@ bool DeferralClassifier::ConcernsOneMailbox(const ReceiverFeedback& feedback, ab
 
 bool DeferralClassifier::IsWidespread(const ReceiverFeedback& feedback,
                                       const Circumstances& around) {
+  // A smarthost passes on the deferrals of any domain, and an error would slow all mail.
+  if (around.is_configured) return false;
   const uint64_t signature = feedback.deferral->signature;
   if (around.now >= refuted_until_) tolerated_part_ = 0;
   if (signature == refuted_signature_ && deferred_part_ <= tolerated_part_) return false;
@@ -112,8 +117,7 @@ bool DeferralClassifier::IsWidespread(const ReceiverFeedback& feedback,
           ? deferred_run_ >= kDeferredRunToClose
           : deferred_run_ >= kDeferredRunWithoutDelivery && signature != refuted_signature_;
   const bool is_amid_deliveries = around.has_worked && first_deliveries_ > 0;
-  if (feedback.attempts > 0 || !(is_amid_deliveries || (refuses_all && !around.is_configured)))
-    return false;
+  if (feedback.attempts > 0 || !(is_amid_deliveries || refuses_all)) return false;
   const uint64_t gap = first_deliveries_ - std::exchange(suspect_position_, first_deliveries_);
   if (std::exchange(suspect_signature_, signature) != signature || gap > kWidespreadGap) {
     suspect_mailboxes_.clear();
@@ -178,9 +182,13 @@ bool DeferralClassifier::Refutes(const ReceiverFeedback& feedback, const Round& 
                      longest_clean_run_ < kCleanRunToClose && deferred_run_ < kDeferredRunToClose &&
                      feedback.attempts == 0);
   if (round.number == 0 && feedback.attempts == 0) {
-    const bool falls = round.rate <= std::exchange(trial_.round_rate, round.rate);
-    trial_.falling_rounds =
-        falls ? trial_.falling_rounds + 1 : std::max(trial_.falling_rounds - 2, 0);
+    const double before = std::exchange(trial_.round_rate, round.rate);
+    const bool is_steep =
+        round.rate > 0 && (round.rate < before * kSteepFall || round.rate < kSuspectRateMin);
+    trial_.falling_rounds = std::max(trial_.falling_rounds + (is_steep               ? 2
+                                                              : round.rate <= before ? 1
+                                                                                     : -2),
+                                     0);
     const bool accepts_only_retries =
         std::exchange(trial_.round_position, first_deliveries_) == first_deliveries_;
     is_refuted |= trial_.falling_rounds >= kFallingRoundsToRefute;

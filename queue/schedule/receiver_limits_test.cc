@@ -133,6 +133,14 @@ TEST_F(ReceiverLimitsTest, UnknownWordsAreAboutRateOnlyAmidDeliveries) {
   EXPECT_EQ(Defer(BeginWhenAllowed(), kLater).kind, Throttling::kRate);
 }
 
+TEST_F(ReceiverLimitsTest, UnknownWordsOfASmarthostLowerNothing) {
+  receiver_.is_configured = true;
+  for (int i = 0; i < 10; ++i) {
+    Deliver(BeginWhenAllowed());
+    EXPECT_EQ(Defer(BeginWhenAllowed(), kLater).kind, Throttling::kNone);
+  }
+}
+
 TEST_F(ReceiverLimitsTest, ADomainThatTheReceiverDoesNotServeLowersNothing) {
   GrowTo(5);
   Defer(BeginWhenAllowed(), kTooFast, 666);

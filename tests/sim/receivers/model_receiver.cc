@@ -13,18 +13,19 @@ ReceiverModel ReceiverModel::Draw(Kind kind, Random& random) {
   };
   ReceiverModel model;
   model.kind = kind;
+  const bool defers = kind == Kind::kGreylists || kind == Kind::kDefersOnce;
   model.round_trip = between(0.01, 0.2);
   model.dot = between(0.1, 2);
   model.connections = static_cast<uint32_t>(between(1, 101));
   model.messages_per_connection = random.OneIn(3) ? static_cast<uint32_t>(between(5, 100)) : 100;
   model.has_many_names = random.OneIn(5);
-  model.rate = random.OneIn(5) || kind == Kind::kGreylists ? 1000 : between(0.3, 30);
+  model.rate = random.OneIn(5) || defers ? 1000 : between(0.3, 30);
   model.burst_seconds = between(1, 30);
   model.debt_seconds = random.OneIn(2) ? 2 : 0;
   model.change_at = between(60, 300);
   if (kind == Kind::kFalls) model.factor = 1 / between(2, 5);
   if (kind == Kind::kRises) model.factor = between(2, 5);
-  if (kind == Kind::kGreylists) model.greylisted = between(0.02, 0.9);
+  if (defers) model.greylisted = between(0.02, 0.9);
   model.too_many_connections = {random.OneIn(3) ? Step::kMail : Step::kGreeting, random.OneIn(2),
                                 true};
   model.too_fast = {static_cast<Step>(random.Between(kind == Kind::kCloses ? 0 : 1, 3)),
@@ -34,8 +35,9 @@ ReceiverModel ReceiverModel::Draw(Kind kind, Random& random) {
 }
 
 std::string ReceiverModel::NameOf(Kind kind) {
-  constexpr const char* kNames[] = {"steady",   "falls",      "rises",     "counts minutes",
-                                    "punishes", "behind NAT", "greylists", "closes"};
+  constexpr const char* kNames[] = {"steady",         "falls",       "rises",
+                                    "counts minutes", "punishes",    "behind NAT",
+                                    "greylists",      "defers once", "closes"};
   return kNames[static_cast<int>(kind)];
 }
 
@@ -112,8 +114,9 @@ std::optional<queue::Deferral> ModelReceiver::Answer(const Command& command, dou
   if (is_closed && model_.too_fast.step == Step::kGreeting) {
     return Throttle({command.step, model_.too_fast.is_known, true}, 5, now);
   }
+  const double delay = model_.kind == ReceiverModel::Kind::kGreylists ? 300 : 0.001;
   if (command.step == Step::kRcpt && Random(command.mailbox).Unit() < model_.greylisted &&
-      now < first_seen_.try_emplace(command.mailbox, now).first->second + 300) {
+      now < first_seen_.try_emplace(command.mailbox, now).first->second + delay) {
     return queue::Deferral{.signature = 4, .text = "later"};
   }
   return std::nullopt;

@@ -23,9 +23,10 @@ struct ReceiverModel {
     kPunishes,       // Ten refusals in a minute close it for two, which each further one renews.
     kBehindNat,      // Three nodes share the address without knowing it.
     kGreylists,      // Some mailboxes, in unknown words, and it has no rate limit.
+    kDefersOnce,     // The same, but it accepts any retry.
     kCloses,         // For an hour from `change_at`.
   };
-  static constexpr int kKinds = 8;
+  static constexpr int kKinds = 9;
   static constexpr uint32_t kCeiling = 20;  // The sender's default.
   // The commands that it can refuse.
   enum class Step : uint8_t { kGreeting, kMail, kRcpt, kDot };
