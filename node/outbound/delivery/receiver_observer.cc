@@ -15,6 +15,7 @@
 namespace holdfast::node {
 namespace {
 
+constexpr uint32_t kFirstProbeOfOneHost = 3;
 constexpr int kSignatureWords = 5;
 constexpr size_t kDeferralTextBytesMax = 300;
 
@@ -83,8 +84,10 @@ void ReceiverObserver::OnDeferral(const smtp::Endpoint& host, queue::Deferral de
                           (deferral.words == Words::kUnknown && !may_be_message_limit &&
                            (deferral.stage == Stage::kGreeting || deferral.ends_session));
   // The repeat of a throttled message asks a second host, in case only the first is overloaded.
-  const bool is_expected =
-      lease->probe > 0 || (lease->has_worked && (task_.extra_attempts == 0 || refusing_));
+  // So do the first probes after unknown words, whose mail would wait for its retry schedule.
+  const uint32_t first_probe = deferral.words == Words::kLimit ? 1 : kFirstProbeOfOneHost;
+  const bool is_expected = lease->probe >= first_probe ||
+                           (lease->has_worked && (task_.extra_attempts == 0 || refusing_));
   stops_ |= (is_refusal && is_expected && !is_configured_) ||
             (deferral.signature == lease->rate_signature && (is_expected || may_be_message_limit));
   stops_ |= deferral.blocks_address && lease->probe > 0;
@@ -132,7 +135,13 @@ queue::ReceiverFeedback ReceiverObserver::Feedback(
   queue::ReceiverFeedback feedback = feedback_;
   // That host may never have worked.
   if (bypassed_ && !task_.lease()->has_worked) feedback.deferral.reset();
-  if (!feedback.deferral || feedback.delivered) return feedback;
+  if (!feedback.deferral) return feedback;
+  if (feedback.delivered) {
+    // The mail was accepted without any wait, so unknown words were not about rate.
+    queue::Deferral::Words& words = feedback.deferral->words;
+    if (words == queue::Deferral::Words::kUnknown) words = queue::Deferral::Words::kOther;
+    return feedback;
+  }
   // Another host has answered for the mail, or the attempt was stopped.
   const auto is_deferral = [this](const smtp::RecipientOutcome& one) {
     const std::optional<queue::Deferral> found = DeferralOf(one, has_mailboxes_);
