@@ -11,6 +11,7 @@
 
 #include "node/outbound/delivery/attempt.h"
 #include "queue/schedule/receiver_types.h"
+#include "smtp/client/client_core.h"
 
 namespace holdfast::node {
 
