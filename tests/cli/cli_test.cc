@@ -168,8 +168,8 @@ TEST_F(CliTest, WhatHoldsUpADestinationIsSaidWithTheTime) {
       << places;
   const std::string json = Run({"destination", "list", "--output", "json"}).out;
   EXPECT_NE(json.find("\"kind\":\"NEXT_HOP\",\"waits_for\":\"next hop mx.example:587: 451 4.4.1 "
-                      "refused\",\"queued_recipients\":\"0\",\"last_deferral\":\"\",\"waits_"
-                      "until\":\"2026-01-02T03:05:05Z\"}"),
+                      "refused\",\"queued_recipients\":\"0\",\"last_deferral\":\"\","
+                      "\"limit_per_address\":false,\"waits_until\":\"2026-01-02T03:05:05Z\"}"),
             std::string::npos)
       << json;
 }

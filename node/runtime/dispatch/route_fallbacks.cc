@@ -81,7 +81,9 @@ absl::Status RouteFallbacks::Prepare(AttemptTask& task) {
     task.tests_first_hop = true;
     // Its permit and its slot's connection are those of the fallback.
     task.slot.next_hop.clear();
-    task.slot.enter = nullptr;
+    task.slot.enter = [this](const NextHopSite&, std::function<void(NextHopAnswer)> done) {
+      parts_.apply.Post([done = std::move(done)] { done({}); });
+    };
     task.slot.warm = false;
   } else if (task.last_rule == RuleName(OutcomeRule::kInDoubtAtFirstHop)) {
     return MakeStatus(absl::StatusCode::kUnavailable,
