@@ -13,11 +13,12 @@ def client_context():
     return context
 
 
-def self_signed(directory, name="localhost", address="127.0.0.1"):
+def self_signed(directory, name="localhost", address="127.0.0.1", more_names=()):
     """A certificate and its key for tests; returns both paths."""
     certificate, key = pathlib.Path(directory) / "cert.pem", pathlib.Path(directory) / "key.pem"
+    names = ",".join(f"DNS:{one}" for one in (name, *more_names))
     run_client(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                "-days", "2", "-subj", f"/CN={name}", "-addext", f"subjectAltName=DNS:{name},IP:{address}",
+                "-days", "2", "-subj", f"/CN={name}", "-addext", f"subjectAltName={names},IP:{address}",
                 "-keyout", str(key), "-out", str(certificate)])
     key.chmod(0o600)
     return certificate, key
