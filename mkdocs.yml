@@ -124,6 +124,7 @@ nav:
       - node/common: source/node/common/README.md
       - node/config: source/node/config/README.md
       - node/lists: source/node/lists/README.md
+      - node/objects: source/node/objects/README.md
       - node/replication: source/node/replication/README.md
       - node/security: source/node/security/README.md
       - node/inbound: source/node/inbound/README.md

@@ -25,7 +25,7 @@ _WARNINGS = [
 
 _GTEST_MAIN = "//ops/bazel:gtest_main"
 
-_BELOW_REPLICATION = ("node/common/", "node/config/", "node/lists/")
+_BELOW_REPLICATION = ("node/common/", "node/config/", "node/lists/", "node/objects/")
 
 def unity_srcs(name, srcs):
     """The `srcs` attribute of target `name`, in which all .cc files are one source.

@@ -138,6 +138,17 @@ def check_log_events(report):
         report("docs/reference/log-events.md", 1, (run.stdout + run.stderr).strip())
 
 
+def check_record_kinds(sources, report):
+    """A kind of record that the table lacks would be left out of backups."""
+    table = "node/replication/records/record_kinds.h"
+    rows = re.findall(r'\{"([^"]+)", RecordKind::', "".join(sources[table]))
+    use = re.compile(r'(?:\bk\w+Kind = |\bEditOf\(|\bedit\.kind = )"([^"]+)"')
+    for path, lines in sources.items():
+        for number, line in enumerate(lines if path.startswith("node/") and not is_test(path) else [], 1):
+            if (found := use.search(line)) and found[1] not in rows:
+                report(path, number, f"the record kind `{found[1]}` has no row in {table}")
+
+
 def main():
     findings = []
     report = lambda path, number, text: findings.append(f"{path}:{number}: {text}")
@@ -155,6 +166,7 @@ def main():
     check_format(paths, report)
     check_named_tests(report)
     check_log_events(report)
+    check_record_kinds(sources, report)
     check_imports({path: (ROOT / path).read_text() for path in tracked("*.py")}, report)
     for path in tracked("*.py", "*.sh", "ops/dev", "*.bzl", "*.proto"):
         for number, line in enumerate((ROOT / path).read_text().splitlines(), 1):

@@ -2,18 +2,15 @@
 
 #include <absl/strings/escaping.h>
 
-#include "base/ascii.h"
 #include "base/text.h"
 #include "node/common/error_detail.h"
 #include "node/replication/control/control_state.h"
 #include "node/security/auth/password.h"
-#include "node/security/auth/users.h"
 #include "smtp/protocol/reply.h"
 
 namespace holdfast::node {
 namespace {
 
-constexpr size_t kAccountNameBytesMax = 64;
 constexpr size_t kAccountRandomBytes = 20;
 constexpr std::string_view kAccountTokenPrefix = "hfa_";
 
@@ -26,10 +23,6 @@ std::string Account::Invite(absl::Time expires) {
   open.set_invitation_hash(AccountTokenHash(token));
   open.set_invitation_expires_us(absl::ToUnixMicros(expires));
   return token;
-}
-
-std::string AccountName(std::string_view text) {
-  return Trimmed(text).size() > kAccountNameBytesMax ? "" : UserName(text);
 }
 
 Account AccountOf(const RecordRow& row) {

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "node/objects/credentials.h"
 #include "node/replication/records/record_store.h"
 #include "proto/access.pb.h"
 #include "proto/account_records.pb.h"
@@ -34,9 +35,6 @@ struct Account {
   // Replaces the unused invitation, if any. Returns the token.
   std::string Invite(absl::Time expires);
 };
-
-// Trimmed and in lower case. Empty if it is not valid.
-std::string AccountName(std::string_view text);
 
 // Without its keys.
 Account AccountOf(const RecordRow& row);

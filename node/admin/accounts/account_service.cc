@@ -14,6 +14,7 @@
 #include "node/admin/core/admin_requests.h"
 #include "node/admin/core/admin_views.h"
 #include "node/common/error_detail.h"
+#include "node/objects/user_checks.h"
 #include "node/replication/records/peer_keys.h"
 #include "node/security/auth/password.h"
 #include "node/security/tls/certificate_store.h"
@@ -23,19 +24,11 @@
 namespace holdfast::node {
 namespace {
 
-constexpr size_t kAccountsMax = 1000;
 constexpr int kTokensPerAccountMax = 20;
 constexpr size_t kTokenCommentBytesMax = 256;
 constexpr uint64_t kTokenSecondsMax = uint64_t{3653} * 24 * 3600;
 constexpr absl::Duration kTokenLifetimeDefault = absl::Hours(90 * 24);
 constexpr absl::Duration kInvitationLifetime = absl::Hours(24);
-
-absl::Status CheckAccountRole(admin::AccessRole role) {
-  if (role == admin::VIEWER || role == admin::HELPDESK || role == admin::OPERATOR) {
-    return absl::OkStatus();
-  }
-  return InvalidInput("role", "the role must be viewer, helpdesk or operator");
-}
 
 void DropExpiredTokens(absl::Time now, Account* account) {
   auto& tokens = *account->open.mutable_tokens();
@@ -113,12 +106,7 @@ class AccountService final : public AdminMethods<admin::Accounts> {
   absl::Status Add(const AdminCall& call, const admin::AccountAddRequest& request,
                    admin::AccountAddResponse* response) {
     Account account;
-    account.name = AccountName(request.name());
-    if (account.name.empty()) {
-      return InvalidInput("name",
-                          "invalid name `{}`: expected 1 to 64 characters from a-z 0-9 - _ . + @",
-                          smtp::Printable(request.name(), 128));
-    }
+    HOLDFAST_ASSIGN_OR_RETURN(account.name, CheckedAccountName(request.name()));
     HOLDFAST_RETURN_IF_ERROR(CheckAccountRole(request.role()));
     const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     if (records->Find(kAccountKind, account.name) != nullptr) {
@@ -126,10 +114,7 @@ class AccountService final : public AdminMethods<admin::Accounts> {
                                                    "account `{0}` already exists", account.name)),
                         {"admin reset", {account.name}}, "; {} creates a new invitation");
     }
-    if (records->All(kAccountKind).size() >= kAccountsMax) {
-      return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                        "the cluster has {} accounts, which is the limit", kAccountsMax);
-    }
+    HOLDFAST_RETURN_IF_ERROR(CheckAccountCount(records->All(kAccountKind).size() + 1));
     if (!request.force()) HOLDFAST_RETURN_IF_ERROR(CheckSecretsKey(*records));
     account.open.set_role(request.role());
     account.open.set_added_us(absl::ToUnixMicros(parts_.clock.Now()));

@@ -9,75 +9,15 @@
 #include <vector>
 
 #include "node/admin/core/admin_methods.h"
+#include "node/objects/acme_checks.h"
 #include "node/security/acme/acme_records.h"
 #include "proto/acme.grpc.pb.h"
-#include "smtp/protocol/address.h"
-#include "smtp/protocol/written_address.h"
 
 namespace holdfast::node {
 namespace {
 
-constexpr const char* kLetsEncrypt = "https://acme-v02.api.letsencrypt.org/directory";
-constexpr size_t kSharedNamesMax = 100;
 constexpr int kAcmeChangeTriesMax = 5;
 constexpr absl::Duration kRegistrationTimeout = absl::Seconds(15);
-
-absl::Status SetAcmeDirectory(const admin::AcmeEnableRequest& request,
-                              record::AcmeAccount* account) {
-  std::string directory = request.directory().empty() ? account->directory() : request.directory();
-  if (directory.empty()) directory = kLetsEncrypt;
-  HOLDFAST_RETURN_IF_ERROR(Annotate(CheckHttpsUrl({.url = directory}), "--acme-directory"));
-  if (directory != account->directory()) {
-    if (!request.accept_terms()) {
-      return MakeStatus(absl::StatusCode::kInvalidArgument,
-                        "read the CA's terms of service (termsOfService in {}), and accept them "
-                        "with --accept-terms",
-                        directory);
-    }
-    account->set_directory(directory);
-    account->clear_authority();
-  }
-  const std::string& authority = request.authority();
-  if (authority.empty()) return absl::OkStatus();
-  if (authority.size() > kChainBytesMax || !ReadCertificateFacts(authority) ||
-      authority.find("PRIVATE KEY") != std::string::npos) {
-    return MakeStatus(
-        absl::StatusCode::kInvalidArgument,
-        "--acme-authority: expected PEM certificates without a private key, at most {} bytes",
-        kChainBytesMax);
-  }
-  account->set_authority(authority);
-  return absl::OkStatus();
-}
-
-absl::StatusOr<record::AcmeAccount> EnabledAccount(record::AcmeAccount account,
-                                                   const admin::AcmeEnableRequest& request) {
-  account.set_enabled(true);
-  HOLDFAST_RETURN_IF_ERROR(SetAcmeDirectory(request, &account));
-  const absl::StatusOr<smtp::WrittenAddress> read = smtp::ReadAddress(request.contact());
-  const std::string contact = read.ok() ? read->path.mailbox() : request.contact();
-  // RFC 8555 7.3: a mailto URL with one address and no header fields.
-  if (!contact.empty() && (!read.ok() || read->path.needs_smtputf8() ||
-                           contact.find_first_of("?,%#\" ") != std::string::npos)) {
-    return absl::InvalidArgumentError("--contact: expected one address, such as ops@example.com");
-  }
-  if (request.has_contact()) account.set_contact(contact);
-  if (request.has_shared_only()) account.set_shared_only(request.shared_only());
-  std::set<std::string> names(account.shared_names().begin(), account.shared_names().end());
-  for (const std::string& given : request.names()) {
-    HOLDFAST_ASSIGN_OR_RETURN(std::string name, CertifiableName(given));
-    names.insert(std::move(name));
-  }
-  if (names.size() > kSharedNamesMax) {
-    return MakeStatus(absl::StatusCode::kInvalidArgument, "at most {} shared names are possible",
-                      kSharedNamesMax);
-  }
-  if (names.empty() && account.shared_only()) {
-    return absl::InvalidArgumentError("--shared-only needs at least one --shared-name");
-  }
-  account.mutable_shared_names()->Assign(names.begin(), names.end());
-  return account;
-}
 
 // The order records that change with the account.
 std::map<std::string, record::AcmeOrder> OrdersAfterEnable(const AcmeCluster& before,

@@ -12,6 +12,7 @@
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
 #include "node/common/error_detail.h"
+#include "node/objects/dkim_checks.h"
 #include "node/security/dkim/dkim_making.h"
 #include "node/security/dkim/dkim_publish.h"
 #include "node/security/dkim/dkim_records.h"
@@ -138,13 +139,12 @@ class DkimService final : public AdminMethods<admin::Dkim> {
   absl::StatusOr<std::string> SelectorFor(const std::string& domain,
                                           const std::vector<DomainKey>& keys,
                                           const record::DkimKey& wanted,
-                                          const std::string& given) const {
-    if (given.empty()) {
-      std::string selector =
+                                          const std::string& selector) const {
+    if (selector.empty()) {
+      std::string next =
           NextSelector(keys, wanted.algorithm(), !wanted.cname_zone().empty(), parts_.clock.Now());
-      return selector.empty() ? StillNeeded(domain) : absl::StatusOr<std::string>(selector);
+      return next.empty() ? StillNeeded(domain) : absl::StatusOr<std::string>(next);
     }
-    HOLDFAST_ASSIGN_OR_RETURN(std::string selector, AtField("selector", CleanSelector(given)));
     const auto taken = std::find_if(keys.begin(), keys.end(),
                                     [&](const DomainKey& key) { return key.selector == selector; });
     if (taken == keys.end()) return selector;
@@ -155,23 +155,17 @@ class DkimService final : public AdminMethods<admin::Dkim> {
         {"dkim rotate", {domain}}, ": run {} to create a new one");
   }
 
-  absl::Status Add(const AdminCall& call, const admin::DkimAddRequest& request,
+  absl::Status Add(const AdminCall& call, const admin::DkimAddRequest& given,
                    admin::DkimAddResponse* response) const {
-    HOLDFAST_ASSIGN_OR_RETURN(const std::string domain,
-                              AtField("domain", CleanDomain(request.domain())));
+    HOLDFAST_ASSIGN_OR_RETURN(const admin::DkimAddRequest request, CheckedDkimRequest(given));
+    const std::string& domain = request.domain();
     std::vector<Wish> wishes(1);
     Wish& wish = wishes.front();
     wish.domain = domain;
     wish.others = DomainKeys(*parts_.records.Current(), domain);
     record::DkimKey& wanted = wish.key.key;
     wanted.set_bits(request.bits() == 0 ? smtp::kDkimBitsDefault : request.bits());
-    if (!request.cname_zone().empty()) {
-      HOLDFAST_ASSIGN_OR_RETURN(*wanted.mutable_cname_zone(),
-                                AtField("cname_zone", CleanDomain(request.cname_zone())));
-      if (!request.selector().empty()) {
-        return InvalidInput("selector", "with a CNAME zone the selectors are hf1 and hf2");
-      }
-    }
+    wanted.set_cname_zone(request.cname_zone());
     if (request.ed25519()) HOLDFAST_RETURN_IF_ERROR(WishEd25519(request, &wish));
     HOLDFAST_ASSIGN_OR_RETURN(wish.key.selector,
                               SelectorFor(domain, wish.others, wanted, request.selector()));
@@ -184,7 +178,6 @@ class DkimService final : public AdminMethods<admin::Dkim> {
 
   // An Ed25519 key accompanies an RSA key, and by default uses the same CNAME zone.
   static absl::Status WishEd25519(const admin::DkimAddRequest& request, Wish* wish) {
-    if (request.bits() != 0) return InvalidInput("bits", "Ed25519 keys have a fixed length");
     const std::vector<DomainKey> keys = KeysInUse(wish->others);
     const auto rsa = std::find_if(keys.begin(), keys.end(), [](const DomainKey& key) {
       return key.key.algorithm() == record::DkimKey::RSA;

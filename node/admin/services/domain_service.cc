@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/common/error_detail.h"
+#include "node/objects/dkim_checks.h"
 #include "node/security/dkim/dkim_publish.h"
 #include "node/security/dkim/dkim_records.h"
 #include "node/security/domains/domain_signer.h"

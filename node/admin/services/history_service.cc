@@ -10,6 +10,7 @@
 
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
+#include "node/objects/webhook_checks.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/runtime/history/event_feed.h"
 #include "node/runtime/history/event_reader.h"

@@ -9,17 +9,12 @@
 #include <utility>
 
 #include "base/text.h"
-#include "node/admin/accounts/account.h"
-#include "node/admin/core/access_rules.h"
-#include "node/http/webhooks/webhook_records.h"
-#include "node/inbound/api/api_keys.h"
-#include "node/outbound/suppression/token_keys.h"
 #include "node/replication/control/pauses.h"
 #include "node/replication/control/restored_policy.h"
+#include "node/replication/records/record_kinds.h"
 #include "node/replication/records/record_store.h"
 #include "node/replication/records/secret_keys.h"
 #include "node/security/acme/acme_records.h"
-#include "node/security/auth/logins.h"
 #include "node/security/auth/users.h"
 #include "node/security/dkim/dkim_records.h"
 #include "node/security/tls/certificate_store.h"
@@ -36,19 +31,6 @@ record::Value ValueOf(const std::string& bytes) {
   // An unparsable value counts as empty.
   (void)value.ParseFromString(bytes);
   return value;
-}
-
-// The display name of a kind that operators manage; empty for other kinds.
-std::string_view NounOf(std::string_view kind) {
-  if (kind == kSecretKind) return "secret";
-  if (kind == kUserKind) return "user";
-  if (kind == kDkimKind) return "DKIM key";
-  if (kind == kCertificateKind) return "certificate";
-  if (kind == kAcmeKind) return "ACME";
-  if (kind == kWebhookKind) return "webhook";
-  if (kind == kApiKeyKind) return "API key";
-  if (kind == kAccountKind) return "account";
-  return "";
 }
 
 void Count(std::string_view kind, admin::BackupRestoreResponse* summary) {
@@ -91,7 +73,7 @@ void PlanRecords(const admin::Backup& backup, const RecordSnapshot& records, boo
       const bool is_same = has.sealed() == value.sealed();
       if (is_same) known.insert(format("{}/{}", record.kind(), record.name()));
       if (is_same && (!force || has.open() == value.open())) continue;
-      const std::string_view noun = NounOf(record.kind());
+      const std::string_view noun = RecordKindOf(record.kind(), record.name()).noun;
       if (!noun.empty()) plan->summary.add_replaced(format("{} {}", noun, record.name()));
     }
     // Keep the original author and time.
@@ -106,7 +88,7 @@ void PlanRecords(const admin::Backup& backup, const RecordSnapshot& records, boo
   }
   for (const RecordRow& row : records.All()) {
     if (row.kind == kCertificateKind || row.kind == kAcmeKind) continue;
-    const std::string_view noun = NounOf(row.kind);
+    const std::string_view noun = RecordKindOf(row.kind, row.name).noun;
     if (noun.empty() || known.contains(format("{}/{}", row.kind, row.name))) continue;
     plan->conflicts.push_back(format("{} {}", noun, row.name));
   }
@@ -165,8 +147,7 @@ bool IsForBackup(const RecordRow& row, absl::Time now) {
     (void)pause.ParseFromString(ValueOf(row.value).open());
     return row.actor != kPausedByNode && now < absl::FromUnixMicros(pause.until_us());
   }
-  return !NounOf(row.kind).empty() || row.kind == kTokenKeyKind || row.kind == kSaltsKind ||
-         row.kind == kRevocationKind;
+  return RecordKindOf(row.kind, row.name).backup == RecordKind::kInBackup;
 }
 
 admin::BackupRecord BackupOf(const RecordRow& row) {

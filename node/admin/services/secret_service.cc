@@ -9,12 +9,11 @@
 #include <fmt/ranges.h>
 
 #include "base/text.h"
-#include "base/utf8.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/record_problems.h"
 #include "node/common/error_detail.h"
-#include "node/config/config_values.h"
+#include "node/objects/secret_checks.h"
 #include "node/security/outbound_auth/login_name.h"
 #include "proto/record.pb.h"
 #include "proto/secrets.grpc.pb.h"
@@ -24,28 +23,6 @@ namespace {
 
 // Records that are re-encrypted in one log entry.
 constexpr size_t kRenewedAtOnce = 100;
-
-// PEM certificates and keys, and JSON key files, have several lines. A password has one, so a
-// longer file is probably the wrong file.
-bool HasLines(const std::string& value) {
-  const size_t begin = value.find_first_not_of(" \t\r\n");
-  return begin != std::string::npos &&
-         (value[begin] == '{' || value.find("-----BEGIN ") != std::string::npos);
-}
-
-absl::Status CheckValue(const std::string& value) {
-  if (value.empty()) return absl::InvalidArgumentError("the value is empty");
-  const bool has_lines = HasLines(value);
-  if (!IsUtf8(value) || std::any_of(value.begin(), value.end(), [has_lines](char c) {
-        if (has_lines && (c == '\n' || c == '\r' || c == '\t')) return false;
-        return static_cast<unsigned char>(c) < ' ' || c == 0x7f;
-      })) {
-    return absl::InvalidArgumentError(
-        "the value must be a single line of UTF-8 text, PEM or JSON, with nothing else in its "
-        "file");
-  }
-  return absl::OkStatus();
-}
 
 std::vector<std::string> UsesOf(const PolicySettings& policy, const std::string& name) {
   std::vector<std::string> uses;
@@ -72,17 +49,12 @@ class SecretService final : public AdminMethods<admin::Secrets> {
  private:
   absl::Status Set(const AdminCall& call, const admin::SecretSetRequest& request,
                    admin::SecretSetResponse* response) {
-    if (!IsPlainName(request.name())) {
-      return InvalidInput(
-          "name", "invalid secret name: expected 1 to 64 of the characters a-z A-Z 0-9 - _ .");
-    }
-    HOLDFAST_RETURN_IF_ERROR(AtField("value", CheckValue(request.value())));
+    HOLDFAST_RETURN_IF_ERROR(CheckObjectName("secret", request.name()));
+    HOLDFAST_RETURN_IF_ERROR(AtField("value", CheckSecretValue(request.value())));
     record::Secret open;
     if (request.has_expires()) {
       const absl::Time expires = absl::FromUnixSeconds(request.expires().seconds());
-      if (expires <= parts_.clock.Now()) {
-        return InvalidInput("expires", "the expiry date is in the past");
-      }
+      HOLDFAST_RETURN_IF_ERROR(CheckSecretExpiry(expires, parts_.clock.Now()));
       open.set_expires_us(absl::ToUnixMicros(expires));
     }
     RecordEdit edit = parts_.record_store.EditOf(kSecretKind, request.name());

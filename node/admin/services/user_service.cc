@@ -1,13 +1,10 @@
 #include "node/admin/services/user_service.h"
 
-#include <absl/strings/ascii.h>
-
 #include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "base/ascii.h"
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
@@ -15,10 +12,8 @@
 #include "node/admin/services/api_key_service.h"
 #include "node/bulk/expansion/user_mailings.h"
 #include "node/common/error_detail.h"
-#include "node/config/config_values.h"
-#include "node/config/network_hint.h"
-#include "node/config/written_names.h"
 #include "node/http/webhooks/webhook_records.h"
+#include "node/objects/user_checks.h"
 #include "node/replication/control/feature_level.h"
 #include "node/security/auth/logins.h"
 #include "node/security/auth/password.h"
@@ -26,113 +21,16 @@
 #include "node/security/auth/users.h"
 #include "proto/record.pb.h"
 #include "proto/users.grpc.pb.h"
-#include "smtp/protocol/address.h"
 
 namespace holdfast::node {
 namespace {
 
-constexpr int kSendersMax = 1000;
-constexpr int kNetworksMax = 100;
-constexpr size_t kContactBytesMax = 256;
 constexpr uint64_t kKeepOldSecondsMax = uint64_t{90} * 24 * 3600;
 constexpr size_t kSaltsBytes = 32;
-constexpr std::string_view kNoLimit = "none";
-constexpr uint64_t kSendBytesMax = uint64_t{2} << 30;  // As in the policy.
-
-absl::StatusOr<std::string> NameOf(const std::string& text) {
-  std::string name = UserName(text);
-  if (!name.empty()) return name;
-  return InvalidInput("name",
-                      "invalid user name: expected 1 to 128 of the characters a-z 0-9 - _ . + @");
-}
-
-absl::Status TakeSenders(const admin::UserRights& rights, record::User* user) {
-  if (rights.senders().empty()) return absl::OkStatus();
-  if (rights.senders_size() > kSendersMax)
-    return InvalidInput("senders", "a user can have at most {} senders", kSendersMax);
-  user->clear_senders();
-  for (const std::string& text : rights.senders()) {
-    const std::optional<std::string> key = WrittenSender(text);
-    if (!key) {
-      return InvalidInput(
-          "senders",
-          "invalid sender `{}`: expected anna@shop.example, or @shop.example for a whole domain",
-          text);
-    }
-    user->add_senders(*key);
-  }
-  return absl::OkStatus();
-}
-
-absl::Status TakeNetworks(const admin::UserRights& rights, record::User* user) {
-  if (rights.networks().empty()) return absl::OkStatus();
-  if (rights.networks_size() > kNetworksMax)
-    return InvalidInput("networks", "a user can have at most {} networks", kNetworksMax);
-  user->clear_networks();
-  for (const std::string& written : rights.networks()) {
-    const std::string text(Trimmed(written));
-    const std::optional<Network> network = Network::Parse(text);
-    if (!network) {
-      return InvalidInput(
-          "networks", "invalid network `{}`: expected 10.1.0.0/16, 2001:db8::/32 or one address{}",
-          text, NetworkHint(text));
-    }
-    user->add_networks(text);
-  }
-  return absl::OkStatus();
-}
-
-absl::Status TakeLimits(const admin::UserRights& rights, record::User* user) {
-  const std::string limit_text(absl::StripAsciiWhitespace(rights.limit()));
-  if (smtp::EqualsIgnoreCase(limit_text, kNoLimit)) {
-    user->clear_recipients_max();
-    user->clear_recipients_per_us();
-  } else if (!limit_text.empty()) {
-    const std::optional<RateLimit> limit = ParseSendLimit(limit_text);
-    if (!limit) return InvalidInput("limit", "{}", NoSendLimit(limit_text));
-    user->set_recipients_max(limit->count);
-    user->set_recipients_per_us(absl::ToInt64Microseconds(limit->per));
-  }
-  if (rights.has_message_bytes_max()) {
-    const uint64_t bytes_max = rights.message_bytes_max();
-    if (bytes_max > 0 && (bytes_max < kSendBytesMin || bytes_max > kSendBytesMax)) {
-      return InvalidInput(
-          "message_bytes_max",
-          "invalid message size limit: expected {} bytes to 2 GiB, or 0 for the policy's limit",
-          kSendBytesMin);
-    }
-    user->set_message_bytes_max(rights.message_bytes_max());
-  }
-  if (rights.has_connections_max()) {
-    if (rights.connections_max() > kSendConnectionsMax) {
-      return InvalidInput("connections_max",
-                          "invalid connection limit: expected at most {}, or 0 for no limit",
-                          kSendConnectionsMax);
-    }
-    user->set_connections_max(rights.connections_max());
-  }
-  return absl::OkStatus();
-}
-
-// Copies the fields that are set.
-absl::Status TakeRights(const admin::UserRights& rights, record::User* user) {
-  HOLDFAST_RETURN_IF_ERROR(TakeSenders(rights, user));
-  HOLDFAST_RETURN_IF_ERROR(TakeNetworks(rights, user));
-  HOLDFAST_RETURN_IF_ERROR(TakeLimits(rights, user));
-  if (rights.contact().empty()) return absl::OkStatus();
-  if (rights.contact().size() > kContactBytesMax || !CheckReason(rights.contact(), false).ok()) {
-    return InvalidInput("contact", "a contact must be one line of text of at most {} bytes",
-                        kContactBytesMax);
-  }
-  user->set_contact(rights.contact());
-  return absl::OkStatus();
-}
 
 void FillLimits(const SendLimits& limits, admin::UserRights* rights) {
-  if (limits.recipients) {
-    rights->set_limit(
-        format("{}/{}", limits.recipients->count, DurationText(limits.recipients->per)));
-  }
+  if (limits.recipients)
+    rights->set_limit(SendLimitText(limits.recipients->count, limits.recipients->per));
   if (limits.message_bytes_max > 0) rights->set_message_bytes_max(limits.message_bytes_max);
   if (limits.connections_max > 0) rights->set_connections_max(limits.connections_max);
 }
@@ -150,18 +48,6 @@ struct OpenUser {
   record::User user;
   record::UserKeys keys;
 };
-
-// Each successful login resets the throttle for its network, so an attacker there gets many
-// guesses.
-absl::Status CheckLength(const std::string& password) {
-  constexpr auto kCharactersMin = 8;
-  const auto characters = std::count_if(password.begin(), password.end(), [](char c) {
-    return (static_cast<unsigned char>(c) & 0xC0) != 0x80;  // Skip UTF-8 continuation bytes.
-  });
-  if (characters >= kCharactersMin) return absl::OkStatus();
-  return InvalidInput("password", "the password is too short: use {} characters or more",
-                      kCharactersMin);
-}
 
 // This node's replicas may lack a mailing or webhook that another node has accepted.
 absl::Status AwaitUserMail(const UserServiceParts& parts, const AdminCall& call) {
@@ -182,21 +68,17 @@ absl::Status AwaitUserMail(const UserServiceParts& parts, const AdminCall& call)
 // A former user's webhook would get the new user's events, and the new user would see the messages
 // that a former user's mailing has yet to create.
 absl::Status CheckFormerUser(const UserServiceParts& parts, const std::string& name) {
-  const auto refusal = [&name](std::string_view what, const Remedy& remedy) {
-    const absl::Status taken = absl::FailedPreconditionError(
-        format("a former user `{}` still has {}; choose another name", name, what));
-    return WithRemedy(AtField("name", taken), remedy, ", or run {}");
-  };
   const std::shared_ptr<const RecordSnapshot> records = parts.record_store.Current();
   for (const RecordRow& row : records->All(kWebhookKind)) {
     if (WebhookOf(row).settings().user() != name) continue;
-    return refusal("a webhook", {"webhook remove", {row.name}});
+    return FormerUserError(name, "a webhook", {"webhook remove", {row.name}});
   }
   HOLDFAST_ASSIGN_OR_RETURN(const auto mailings,
                             OpenMailingsOf(parts.groups, parts.queue_groups, name));
   for (const queue::MailingStatus& one : mailings) {
     if (!HasUnexpandedMail(one)) continue;
-    return refusal("a mailing that is not sent", {"mailing cancel", {one.definition.id()}});
+    return FormerUserError(name, "a mailing that is not sent",
+                           {"mailing cancel", {one.definition.id()}});
   }
   return absl::OkStatus();
 }
@@ -245,7 +127,7 @@ class UserService final : public AdminMethods<admin::Users> {
 };
 
 absl::StatusOr<OpenUser> UserService::Open(const std::string& text) const {
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string name, NameOf(text));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string name, CheckedUserName(text));
   const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
   const RecordRow* const row = records->Find(kUserKind, name);
   const std::optional<record::User> user = FindUser(*records, name);
@@ -271,7 +153,7 @@ absl::Status UserService::Write(const AdminCall& call, OpenUser open,
 
 absl::Status UserService::Add(const AdminCall& call, const admin::UserAddRequest& request,
                               admin::UserAddResponse* response) {
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string name, NameOf(request.name()));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string name, CheckedUserName(request.name()));
   OpenUser open;
   open.edit = parts_.record_store.EditOf(kUserKind, name);
   if (open.edit.expected_version != 0) {
@@ -284,7 +166,7 @@ absl::Status UserService::Add(const AdminCall& call, const admin::UserAddRequest
   HOLDFAST_RETURN_IF_ERROR(AwaitUserMail(parts_, call));
   HOLDFAST_RETURN_IF_ERROR(CheckFormerUser(parts_, name));
   HOLDFAST_RETURN_IF_ERROR(TakeRights(request.rights(), &open.user));
-  HOLDFAST_RETURN_IF_ERROR(CheckLength(request.password()));
+  HOLDFAST_RETURN_IF_ERROR(CheckUserPassword(request.password()));
   HOLDFAST_RETURN_IF_ERROR(
       SetPassword(request.password(), parts_.clock.Now(), absl::ZeroDuration(), &open.keys));
   open.user.set_added_us(absl::ToUnixMicros(parts_.clock.Now()));
@@ -333,7 +215,7 @@ absl::Status UserService::ChangePassword(const AdminCall& call,
     return InvalidInput("keep_old_seconds", "old passwords can be kept for at most 90 days");
   }
   HOLDFAST_ASSIGN_OR_RETURN(OpenUser open, Open(request.name()));
-  HOLDFAST_RETURN_IF_ERROR(CheckLength(request.password()));
+  HOLDFAST_RETURN_IF_ERROR(CheckUserPassword(request.password()));
   HOLDFAST_RETURN_IF_ERROR(
       SetPassword(request.password(), parts_.clock.Now(),
                   absl::Seconds(static_cast<int64_t>(request.keep_old_seconds())), &open.keys));
@@ -364,7 +246,7 @@ absl::Status UserService::List(const AdminCall&, const admin::UserListRequest& r
                                admin::UserListResponse* response) const {
   std::string only;
   if (!request.name().empty()) {
-    HOLDFAST_ASSIGN_OR_RETURN(only, NameOf(request.name()));
+    HOLDFAST_ASSIGN_OR_RETURN(only, CheckedUserName(request.name()));
   }
   const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
   for (const RecordRow& row : records->All(kUserKind)) {
@@ -409,7 +291,7 @@ absl::Status UserService::List(const AdminCall&, const admin::UserListRequest& r
 
 absl::Status UserService::Remove(const AdminCall& call, const admin::UserRemoveRequest& request,
                                  admin::UserRemoveResponse*) {
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string name, NameOf(request.name()));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string name, CheckedUserName(request.name()));
   RecordEdit edit = parts_.record_store.EditOf(kUserKind, name);
   if (edit.expected_version == 0) {
     return UnknownUserError(name);

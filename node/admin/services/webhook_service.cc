@@ -14,14 +14,14 @@
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/audit_note.h"
 #include "node/common/error_detail.h"
-#include "node/config/config_values.h"
 #include "node/config/stream_settings.h"
 #include "node/http/webhooks/set_aside_events.h"
 #include "node/http/webhooks/webhook_records.h"
 #include "node/http/webhooks/webhook_request.h"
+#include "node/objects/secret_checks.h"
+#include "node/objects/webhook_checks.h"
 #include "node/runtime/history/event_reader.h"
 #include "node/security/auth/users.h"
-#include "node/security/tls/certificate_pem.h"
 #include "proto/webhook.grpc.pb.h"
 #include "queue/state/feedback.h"
 #include "smtp/protocol/reply.h"
@@ -29,32 +29,7 @@
 namespace holdfast::node {
 namespace {
 
-constexpr size_t kWebhookUrlBytesMax = 2048;
 constexpr uint64_t kOldWebhookSecretSecondsMax = 366 * 86'400;
-
-absl::Status CheckWebhookTransport(const admin::WebhookSettings& settings) {
-  if (settings.url().size() > kWebhookUrlBytesMax) {
-    return InvalidInput("url", "invalid URL: it is longer than 2048 bytes");
-  }
-  HOLDFAST_RETURN_IF_ERROR(AtField(
-      "url",
-      Annotate(CheckHttpsUrl({.url = settings.url(), .plain_anywhere = true}), "invalid URL")));
-  if (!settings.allow_http() &&
-      !CheckHttpsUrl({.url = settings.url(), .plain_on_loopback = true}).ok()) {
-    return WithOverride(InvalidInput("url", "invalid URL: only https is allowed beyond loopback"),
-                        "allow_http", "; --allow-http sends events and credentials unencrypted");
-  }
-  const std::string& pem = settings.authority();
-  if (!pem.empty() && (pem.size() > kChainBytesMax || !ReadCertificateFacts(pem) ||
-                       pem.find("PRIVATE KEY") != std::string::npos)) {
-    return InvalidInput("authority",
-                        "invalid certificate authority: expected at most 32 KiB of PEM "
-                        "certificates, without a key");
-  }
-  if (settings.connections_max() <= HttpsClient::kRequestsMax) return absl::OkStatus();
-  return InvalidInput("connections_max", "invalid number of connections: at most {}",
-                      HttpsClient::kRequestsMax);
-}
 
 absl::Status RotateWebhookSecret(const admin::WebhookUpdateRequest& request, absl::Time now,
                                  admin::WebhookRecord& webhook, WebhookSecrets& secrets) {
@@ -96,20 +71,9 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
   HOLDFAST_ADMIN_METHOD(WebhookResend, Resend);
 
  private:
-  // Also brings the settings into their canonical form.
-  absl::Status CheckSettings(admin::WebhookSettings& settings) const {
-    HOLDFAST_RETURN_IF_ERROR(CheckWebhookTransport(settings));
-    if (settings.format().empty()) settings.set_format("standard");
-    if (!ParseWebhookFormat(settings.format())) {
-      return InvalidInput("format", "invalid format: expected standard, mailgun or listmonk");
-    }
-    for (const std::string& type : settings.types())
-      HOLDFAST_RETURN_IF_ERROR(AtField("types", CheckEventType(type)));
-    if (!settings.user().empty()) {
-      if (!FindUser(*parts_.record_store.Current(), UserName(settings.user()))) {
-        return UnknownUserError(settings.user());
-      }
-      settings.set_user(UserName(settings.user()));
+  absl::Status CheckFilters(const admin::WebhookSettings& settings) const {
+    if (!settings.user().empty() && !FindUser(*parts_.record_store.Current(), settings.user())) {
+      return UnknownUserError(settings.user());
     }
     if (!settings.stream().empty() &&
         FindStream(parts_.policy.Current()->settings(), settings.stream()) == nullptr) {
@@ -127,17 +91,11 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     if (std::string in_url = TakeUrlCredentials(*settings.mutable_url()); !in_url.empty()) {
       secrets.basic_auth = std::move(in_url);
     }
-    HOLDFAST_RETURN_IF_ERROR(CheckSettings(settings));
-    const WebhookFormat kind = *ParseWebhookFormat(settings.format());
     webhook.set_basic_auth(!secrets.basic_auth.empty());
-    if (webhook.basic_auth() && kind == WebhookFormat::kListmonk) {
-      return WithCliText(
-          InvalidInput(
-              "basic_auth",
-              "the listmonk format authenticates with its secret; remove the other credentials"),
-          "the listmonk format authenticates with USER:TOKEN from standard input; remove the other "
-          "credentials");
-    }
+    HOLDFAST_RETURN_IF_ERROR(CheckWebhookUrl(settings));
+    HOLDFAST_ASSIGN_OR_RETURN(settings, CheckedWebhook(settings, webhook.basic_auth()));
+    HOLDFAST_RETURN_IF_ERROR(CheckFilters(settings));
+    const WebhookFormat kind = FormatOf(webhook);
     if (webhook.basic_auth())
       HOLDFAST_RETURN_IF_ERROR(AtField("basic_auth", CheckBasicAuth(secrets.basic_auth)));
     HOLDFAST_RETURN_IF_ERROR(AtField("secret", CheckWebhookSecret(kind, secrets.signing)));
@@ -158,10 +116,7 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
 
   absl::Status Add(const AdminCall& call, const admin::WebhookAddRequest& request,
                    admin::WebhookAddResponse* response) {
-    if (!IsPlainName(request.name())) {
-      return InvalidInput(
-          "name", "invalid webhook name: expected 1 to 64 of the characters a-z A-Z 0-9 - _ .");
-    }
+    HOLDFAST_RETURN_IF_ERROR(CheckObjectName("webhook", request.name()));
     admin::WebhookRecord webhook;
     *webhook.mutable_settings() = request.settings();
     if (parts_.record_store.EditOf(kWebhookKind, request.name()).expected_version != 0) {
@@ -169,11 +124,8 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
                                                    "webhook `{}` already exists", request.name())),
                         {"webhook change", {request.name()}});
     }
-    if (parts_.record_store.Current()->All(kWebhookKind).size() >= kWebhooksMax) {
-      return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                        "the cluster has the maximum of {} webhooks; remove one first",
-                        kWebhooksMax);
-    }
+    HOLDFAST_RETURN_IF_ERROR(
+        CheckWebhookCount(parts_.record_store.Current()->All(kWebhookKind).size() + 1));
     const std::string secret = request.secret().empty() ? NewWebhookSecret() : request.secret();
     BeginEpoch(parts_.clock.Now(), webhook);
     HOLDFAST_RETURN_IF_ERROR(Store(request.name(), 0, webhook, {secret, "", request.basic_auth()},

@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "node/http/webhooks/event_json.h"
+#include "node/objects/webhook_checks.h"
 #include "node/runtime/history/event_reader.h"
 
 namespace holdfast::node {

@@ -23,7 +23,6 @@
 namespace holdfast::node {
 
 inline constexpr std::string_view kWebhookKind = "webhook";
-inline constexpr size_t kWebhooksMax = 32;
 inline constexpr absl::Duration kWebhookTimeout = absl::Seconds(20);
 
 admin::WebhookRecord WebhookOf(const RecordRow& row);

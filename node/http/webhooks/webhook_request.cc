@@ -13,21 +13,8 @@
 namespace holdfast::node {
 namespace {
 
-constexpr std::string_view kSecretPrefix = "whsec_";
-// Standard Webhooks allows keys of 24 to 64 bytes.
-constexpr size_t kSigningKeyBytesMin = 24;
 constexpr size_t kSigningKeyBytes = 32;
-constexpr size_t kSigningKeyBytesMax = 64;
-constexpr size_t kWebhookSecretBytesMax = 1024;
 constexpr size_t kMessageIdBytes = 25;  // Mailgun's tokens have 50 characters.
-
-// Empty if the secret is malformed.
-std::string SigningKeyOf(std::string_view secret) {
-  std::string key;
-  const bool valid = secret.starts_with(kSecretPrefix) &&
-                     absl::Base64Unescape(ToAbsl(secret.substr(kSecretPrefix.size())), &key);
-  return valid ? key : std::string();
-}
 
 WebhookMessage MessageWith(std::string content, uint64_t epoch) {
   const std::string digest = HmacSha256(format("{}", epoch), content);
@@ -69,33 +56,8 @@ std::string ListmonkBounce(const admin::MailEvent& event) {
 
 }  // namespace
 
-std::optional<WebhookFormat> ParseWebhookFormat(std::string_view name) {
-  if (name.empty() || name == "standard") return WebhookFormat::kStandard;
-  if (name == "mailgun") return WebhookFormat::kMailgun;
-  if (name == "listmonk") return WebhookFormat::kListmonk;
-  return std::nullopt;
-}
-
 std::string NewWebhookSecret() {
-  return format("{}{}", kSecretPrefix, Base64(RandomBytes(kSigningKeyBytes)));
-}
-
-absl::Status CheckWebhookSecret(WebhookFormat kind, std::string_view secret) {
-  const bool is_word = !secret.empty() && secret.size() <= kWebhookSecretBytesMax &&
-                       std::all_of(secret.begin(), secret.end(), absl::ascii_isgraph);
-  const size_t key_bytes = SigningKeyOf(secret).size();
-  if (kind == WebhookFormat::kStandard &&
-      (key_bytes < kSigningKeyBytesMin || key_bytes > kSigningKeyBytesMax)) {
-    return absl::InvalidArgumentError(
-        "invalid signing secret: expected `whsec_` followed by 24 to 64 bytes in base64");
-  }
-  if (kind == WebhookFormat::kListmonk && (!is_word || secret.find(':') == secret.npos)) {
-    return absl::InvalidArgumentError(
-        "invalid credentials: expected USER:TOKEN of an API user of listmonk");
-  }
-  if (is_word) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      "invalid signing secret: expected at most 1024 ASCII characters without spaces");
+  return format("{}{}", kWebhookSecretPrefix, Base64(RandomBytes(kSigningKeyBytes)));
 }
 
 std::vector<WebhookMessage> WebhookMessages(WebhookFormat kind, uint64_t epoch,

@@ -21,17 +21,12 @@
 #include "base/status.h"
 #include "node/common/https_client.h"
 #include "node/http/webhooks/webhook_secrets.h"
+#include "node/objects/webhook_checks.h"
 #include "proto/history.pb.h"
 
 namespace holdfast::node {
 
-enum class WebhookFormat { kStandard, kMailgun, kListmonk };
-
-// An empty name is "standard".
-std::optional<WebhookFormat> ParseWebhookFormat(std::string_view name);
 std::string NewWebhookSecret();
-// kInvalidArgument says what the format needs. The message never contains the secret.
-absl::Status CheckWebhookSecret(WebhookFormat kind, std::string_view secret);
 
 // The content of one request, which stays the same when it is retried.
 struct WebhookMessage {

@@ -7,11 +7,6 @@
 #include "node/inbound/api/form.h"
 
 namespace holdfast::node {
-namespace {
-
-constexpr size_t kBasicAuthBytesMax = 1024;
-
-}  // namespace
 
 std::string WebhookSecrets::Encode() const {
   if (previous.empty() && basic_auth.empty()) return signing;
@@ -38,15 +33,6 @@ std::string TakeUrlCredentials(std::string& url) {
   url.erase(begin, at + 1 - begin);
   if (!credentials.empty() && credentials.find(':') == std::string::npos) credentials += ':';
   return PercentDecoded(credentials);
-}
-
-absl::Status CheckBasicAuth(std::string_view credentials) {
-  if (credentials.size() <= kBasicAuthBytesMax && credentials.find(':') != credentials.npos &&
-      std::none_of(credentials.begin(), credentials.end(), absl::ascii_iscntrl)) {
-    return absl::OkStatus();
-  }
-  return absl::InvalidArgumentError(
-      "invalid Basic authentication: expected USER:PASSWORD on one line of at most 1024 bytes");
 }
 
 }  // namespace holdfast::node

@@ -1,12 +1,10 @@
 // node/http/webhooks/webhook_secrets.h
 // The sealed part of a webhook's record.
-// Threads: pure functions. Errors: kInvalidArgument, which never contains a secret.
+// Threads: pure functions.
 #pragma once
 
 #include <string>
 #include <string_view>
-
-#include "base/status.h"
 
 namespace holdfast::node {
 
@@ -22,6 +20,5 @@ struct WebhookSecrets {
 
 // Removes "USER:PASSWORD@" from the URL, and returns it decoded; empty if there is none.
 std::string TakeUrlCredentials(std::string& url);
-absl::Status CheckBasicAuth(std::string_view credentials);
 
 }  // namespace holdfast::node

@@ -4,6 +4,8 @@
 
 #include <array>
 
+#include "node/objects/webhook_checks.h"
+
 namespace holdfast::node {
 namespace {
 

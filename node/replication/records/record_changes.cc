@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "node/replication/records/record_kinds.h"
 #include "proto/access.pb.h"
 
 namespace holdfast::node {
@@ -21,16 +22,11 @@ namespace {
 using RecordField = google::protobuf::FieldDescriptor;
 using FieldValues = std::map<std::string, std::vector<std::string>>;
 
-constexpr std::pair<std::string_view, const char*> kAuditedRecordTypes[] = {
-    {"account", "holdfast.record.Account"},     {"acme", "holdfast.record.AcmeAccount"},
-    {"apikey", "holdfast.record.ApiKey"},       {"certificate", "holdfast.record.Certificate"},
-    {"dkim", "holdfast.record.DkimKey"},        {"pause", "holdfast.record.Pause"},
-    {"secret", "holdfast.record.Secret"},       {"user", "holdfast.record.User"},
-    {"webhook", "holdfast.admin.WebhookRecord"}};
-// Bookkeeping, and key material that is public but long.
+// Bookkeeping, the token of the restart lock, and key material that is public but long.
 constexpr std::string_view kUnauditedFields[] = {
-    "added_us", "chain",      "created_us", "earlier",    "epoch", "from_us",    "nanos",
-    "own_ids",  "public_key", "since_us",   "stopped_us", "test",  "thumbprint", "user_added_us"};
+    "added_us", "adopted",    "chain",   "created_us", "earlier",    "epoch",
+    "from_us",  "nanos",      "node_id", "own_ids",    "public_key", "revision",
+    "since_us", "stopped_us", "test",    "thumbprint", "token",      "user_added_us"};
 // Of longer lists, only the values that differ are shown.
 constexpr size_t kWholeListMax = 5;
 
@@ -87,18 +83,16 @@ void CollectFields(const google::protobuf::Message& message, const std::string& 
   }
 }
 
-FieldValues FieldsOfRecord(std::string_view kind, const std::string& bytes) {
+FieldValues FieldsOfRecord(const AuditObject& object, const std::string& bytes) {
   FieldValues all;
-  for (const auto& [known, type_name] : kAuditedRecordTypes) {
-    if (known != kind) continue;
-    // Null in a program that has no code for this kind.
-    const auto* const type =
-        google::protobuf::DescriptorPool::generated_pool()->FindMessageTypeByName(type_name);
-    if (type == nullptr) break;
-    const std::unique_ptr<google::protobuf::Message> message(
-        google::protobuf::MessageFactory::generated_factory()->GetPrototype(type)->New());
-    if (message->ParseFromString(bytes)) CollectFields(*message, "", &all);
-  }
+  // Also null in a program that has no code for this kind.
+  const auto* const type =
+      google::protobuf::DescriptorPool::generated_pool()->FindMessageTypeByName(
+          std::string(RecordKindOf(object.kind, object.name).type));
+  if (type == nullptr) return all;
+  const std::unique_ptr<google::protobuf::Message> message(
+      google::protobuf::MessageFactory::generated_factory()->GetPrototype(type)->New());
+  if (message->ParseFromString(bytes)) CollectFields(*message, "", &all);
   return all;
 }
 
@@ -125,8 +119,8 @@ std::string FieldValuesText(std::vector<std::string> values,
 }  // namespace
 
 void CompareRecords(const std::string& before, const std::string& after, AuditObject* object) {
-  FieldValues old_fields = FieldsOfRecord(object->kind, before);
-  FieldValues new_fields = FieldsOfRecord(object->kind, after);
+  FieldValues old_fields = FieldsOfRecord(*object, before);
+  FieldValues new_fields = FieldsOfRecord(*object, after);
   for (const auto& [name, values] : old_fields) new_fields.try_emplace(name);
   for (const auto& [name, now] : new_fields) {
     const std::vector<std::string>& then = old_fields[name];

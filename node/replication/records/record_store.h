@@ -28,6 +28,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "node/common/problem.h"
+#include "node/objects/secret_checks.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/records.h"
 #include "node/replication/groups/groups.h"
@@ -36,7 +37,6 @@
 namespace holdfast::node {
 
 inline constexpr std::string_view kSecretKind = "secret";
-inline constexpr size_t kSecretBytesMax = 64 << 10;
 inline constexpr size_t kChangeBytesMax = 1 << 20;
 inline constexpr size_t kRecordsMax = 50'000;
 

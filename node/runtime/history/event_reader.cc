@@ -12,22 +12,12 @@
 #include <utility>
 
 #include "base/text.h"
+#include "node/objects/webhook_checks.h"
 #include "node/runtime/history/event_feed.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::node {
 namespace {
-
-constexpr std::array kEventTypes = std::to_array<std::string_view>(
-    {"accepted", "delivered", "deferred", "bounced", "expired", "suppressed", "removed", "held",
-     "released", "complained", "unsubscribed", "unclassified", "missing"});
-// Consumers that were written before these existed must not get them unasked.
-constexpr std::array kNamedEventTypes = std::to_array<std::string_view>(
-    {"action_began", "action_ended", "unreported", "evicted", "digest"});
-
-bool IsNamedEventType(std::string_view type) {
-  return std::count(kNamedEventTypes.begin(), kNamedEventTypes.end(), type) > 0;
-}
 
 constexpr absl::Duration kReaderCatchUpTimeout = absl::Seconds(1);
 
@@ -220,16 +210,6 @@ bool EventFilter::Matches(const admin::MailEvent& event) const {
          (recipient.empty() ||
           std::any_of(event.recipients().begin(), event.recipients().end(), is_recipient)) &&
          (!accept || accept(event));
-}
-
-absl::Status CheckEventType(std::string_view type) {
-  if (std::find(kEventTypes.begin(), kEventTypes.end(), type) != kEventTypes.end() ||
-      IsNamedEventType(type)) {
-    return absl::OkStatus();
-  }
-  return MakeStatus(absl::StatusCode::kInvalidArgument, "unknown event type `{}`: expected {}, {}",
-                    type.substr(0, 100), fmt::join(kEventTypes, ", "),
-                    fmt::join(kNamedEventTypes, ", "));
 }
 
 absl::StatusOr<EventPage> ReadEvents(History* history, const Clock& clock,

@@ -70,7 +70,4 @@ struct EventPage {
 // `history` is null if it is disabled.
 absl::StatusOr<EventPage> ReadEvents(History* history, const Clock& clock, const EventQuery& query);
 
-// kInvalidArgument lists the valid types.
-absl::Status CheckEventType(std::string_view type);
-
 }  // namespace holdfast::node

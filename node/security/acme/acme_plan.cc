@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "node/objects/acme_checks.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/ip_address.h"
 
@@ -235,21 +236,6 @@ record::AcmeOrder AfterStep(record::AcmeOrder order, AcmeStep step, const AcmeCl
     order.clear_members();  // A change of members does not help.
   }
   return order;
-}
-
-absl::StatusOr<std::string> CertifiableName(std::string_view name) {
-  constexpr auto kBad = absl::StatusCode::kInvalidArgument;
-  if (name.starts_with("*.")) {
-    return MakeStatus(kBad, "`{}` is a wildcard, which needs DNS-01: see `holdfast tls import`",
-                      name);
-  }
-  if (name.ends_with('.')) name.remove_suffix(1);
-  std::optional<std::string> key = smtp::DomainKey(name);
-  if (!key || key->find('.') == std::string::npos || smtp::IpAddress::Parse(*key) ||
-      key->find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-.") != std::string::npos) {
-    return MakeStatus(kBad, "`{}` is not a fully qualified host name", name);
-  }
-  return *std::move(key);
 }
 
 }  // namespace holdfast::node

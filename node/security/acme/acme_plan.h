@@ -94,7 +94,4 @@ record::AcmeOrder BeforePlacing(record::AcmeOrder order, const AcmeCluster& clus
 record::AcmeOrder AfterStep(record::AcmeOrder order, AcmeStep step, const AcmeCluster& cluster,
                             uint64_t self);
 
-// In lower case, with A-labels. kInvalidArgument: HTTP-01 cannot certify it.
-absl::StatusOr<std::string> CertifiableName(std::string_view name);
-
 }  // namespace holdfast::node

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "node/objects/acme_checks.h"
+
 namespace holdfast::node {
 namespace {
 

@@ -1,6 +1,5 @@
 #include "node/security/auth/password.h"
 
-#include <gsasl.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -26,28 +25,6 @@ std::string Sha256(std::string_view text) {
 }
 
 }  // namespace
-
-absl::StatusOr<std::string> PreparedPassword(std::string_view password) {
-  if (password.empty()) return absl::InvalidArgumentError("the password is empty");
-  if (password.size() > kPasswordBytesMax) {
-    return MakeStatus(absl::StatusCode::kInvalidArgument,
-                      "the password has {} bytes; at most {} are allowed", password.size(),
-                      kPasswordBytesMax);
-  }
-  char* prepared = nullptr;
-  int reason = 0;
-  const bool done = password.find('\0') == std::string_view::npos &&
-                    gsasl_saslprep(std::string(password).c_str(), GSASL_ALLOW_UNASSIGNED, &prepared,
-                                   &reason) == GSASL_OK;
-  std::string text(done ? prepared : "");
-  gsasl_free(prepared);
-  if (text.empty()) {
-    return absl::InvalidArgumentError(
-        "the password contains characters that SASLprep (RFC 4013) excludes, such as tabs, line "
-        "breaks, emoji or invalid UTF-8; choose another");
-  }
-  return text;
-}
 
 ScramKeys KeysOf(const std::string& password, std::string_view salt, uint32_t iterations) {
   std::string salted(kHashBytes, '\0');

@@ -2,7 +2,6 @@
 // The stored form of a password: SCRAM-SHA-256 keys (RFC 5802 section 3, RFC 7677). They verify a
 // password for every mechanism, but are not sufficient to authenticate.
 // Threads: pure functions, except RandomBytes().
-// Limits:  a password has at most kPasswordBytesMax.
 #pragma once
 
 #include <cstdint>
@@ -10,10 +9,10 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "node/objects/credentials.h"
 
 namespace holdfast::node {
 
-inline constexpr size_t kPasswordBytesMax = 1024;
 // The minimum of RFC 7677 section 4. Generated passwords are too long to guess at any speed, and
 // each login costs the node this much work too: about a millisecond.
 inline constexpr uint32_t kScramIterations = 4096;
@@ -24,10 +23,6 @@ struct ScramKeys {
 
   bool operator==(const ScramKeys&) const = default;
 };
-
-// Normalizes a password as clients do before hashing (SASLprep, RFC 4013), so that different
-// encodings of "é" or of a space are equal. kInvalidArgument: it has prohibited characters.
-absl::StatusOr<std::string> PreparedPassword(std::string_view password);
 
 // `password` is a result of PreparedPassword().
 ScramKeys KeysOf(const std::string& password, std::string_view salt, uint32_t iterations);

@@ -10,8 +10,6 @@
 namespace holdfast::node {
 namespace {
 
-constexpr size_t kUserNameBytesMax = 128;
-
 std::string Stopped(const std::string& name) {
   return format("{} is stopped and may not send mail; contact your postmaster", name);
 }
@@ -52,16 +50,6 @@ std::optional<SenderIdentity> IdentityByAddress(const smtp::ClientFacts& client,
 }
 
 }  // namespace
-
-std::string UserName(std::string_view text) {
-  std::string name = smtp::ToLowerAscii(Trimmed(text));
-  const bool is_name = !name.empty() && name.size() <= kUserNameBytesMax &&
-                       std::all_of(name.begin(), name.end(), [](char c) {
-                         return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||
-                                std::string_view("-_.+@").find(c) != std::string_view::npos;
-                       });
-  return is_name ? name : "";
-}
 
 std::optional<record::User> FindUser(const RecordSnapshot& records, std::string_view name) {
   const RecordRow* const row = records.Find(kUserKind, name);

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "node/config/settings.h"
+#include "node/objects/credentials.h"
 #include "node/replication/control/records.h"
 #include "proto/record.pb.h"
 #include "smtp/protocol/address.h"
@@ -21,9 +22,6 @@ namespace holdfast::node {
 
 inline constexpr std::string_view kUserKind = "user";
 
-// The canonical form of a user name: lower case and trimmed. Empty: the name is not valid (1 to 128
-// characters of a-z 0-9 - _ . + @).
-std::string UserName(std::string_view text);
 std::optional<record::User> FindUser(const RecordSnapshot& records, std::string_view name);
 // When the user was added, as precisely as a queue id has it. Older mail under this name belongs to
 // a former user. InfinitePast() if there is no such user.

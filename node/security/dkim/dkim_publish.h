@@ -1,5 +1,5 @@
 // node/security/dkim/dkim_publish.h
-// The DNS records to publish for a DKIM key, and validation of domain names and selectors.
+// The DNS records to publish for a DKIM key.
 // Threads: pure functions.
 #pragma once
 
@@ -12,13 +12,6 @@
 #include "smtp/dkim/dkim_signature.h"
 
 namespace holdfast::node {
-
-// Normalizes user input: letter case, surrounding white space and a trailing dot. kInvalidArgument
-// if it is not a domain name.
-absl::StatusOr<std::string> CleanDomain(std::string_view text);
-absl::StatusOr<std::string> CleanSelector(std::string_view text);
-// kInvalidArgument if the record's name would be too long for DNS.
-absl::Status CheckDkimName(const smtp::DkimName& name, std::string_view cname_zone);
 
 struct DnsRecord {
   std::string name;  // Without a trailing dot.

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/text.h"
+#include "node/objects/dkim_checks.h"
 
 namespace holdfast::node {
 namespace {

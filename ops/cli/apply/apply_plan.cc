@@ -10,7 +10,14 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "base/utf8.h"
+#include "node/common/error_detail.h"
 #include "node/config/stream_settings.h"
+#include "node/objects/acme_checks.h"
+#include "node/objects/dkim_checks.h"
+#include "node/objects/secret_checks.h"
+#include "node/objects/user_checks.h"
+#include "node/objects/webhook_checks.h"
 #include "ops/cli/apply/entry_checks.h"
 #include "ops/cli/formats/config_settings.h"
 
@@ -97,11 +104,9 @@ bool HasNoSettings(std::string_view policy) {
   return settings && settings->empty();
 }
 
-template <typename Request>
-Request RequestFrom(const google::protobuf::Message& entry) {
-  Request request;
-  CopyCommonFields(entry, &request);
-  return request;
+// A string of a request can only carry UTF-8.
+absl::Status CheckBasicAuthText(const std::string& text) {
+  return IsUtf8(text) ? node::CheckBasicAuth(text) : absl::InvalidArgumentError("invalid UTF-8");
 }
 
 class Planner {
@@ -126,9 +131,14 @@ class Planner {
 
  private:
   using Block = google::protobuf::Message;
+  using SecretCheck = std::function<absl::Status(const std::string&)>;
 
   void Problem(const Block& entry, const std::string& field, std::string text) {
     plan_.problems.push_back(file_.At(entry, field, std::move(text)));
+  }
+
+  void Check(const Block& entry, const absl::Status& status) {
+    if (!status.ok()) plan_.problems.push_back(ProblemOf(file_, entry, status));
   }
 
   void RefuseUnlessForced(const std::string& field, std::string_view text) {
@@ -154,7 +164,7 @@ class Planner {
   void AddDetail(std::string line) { plan_.steps.back().change.add_details(std::move(line)); }
 
   // The value that a field refers to. Adds the field to `details`.
-  std::string Secret(const Block& entry, const std::string& field, SecretKind kind,
+  std::string Secret(const Block& entry, const std::string& field, const SecretCheck& check,
                      Details& details) {
     const auto& reference = static_cast<const config::SecretReference&>(
         entry.GetReflection()->GetMessage(entry, entry.GetDescriptor()->FindFieldByName(field)));
@@ -166,11 +176,7 @@ class Planner {
       return "";
     }
     const absl::StatusOr<std::string> value = options_.read_secret(reference);
-    if (!value.ok()) {
-      Problem(entry, field, format("{}: {}", field, Message(value.status())));
-    } else if (const std::string_view expected = ExpectedSecret(kind, *value); !expected.empty()) {
-      Problem(entry, field, format("{}: expected {}", field, expected));
-    }
+    Check(entry, node::AtField(field, value.ok() ? check(*value) : value.status()));
     return value.value_or("");
   }
 
@@ -199,9 +205,9 @@ class Planner {
     Details details = Differences(have, want);
     if (!is_new && details.empty() && !SetsAgain(want.value())) return;
     auto request = RequestFrom<admin::SecretSetRequest>(want);
-    request.set_value(Secret(want, "value", SecretKind::kPolicySecret, details));
+    request.set_value(Secret(want, "value", node::CheckSecretValue, details));
     if (const std::optional<absl::Time> end = EndOfDay(want.expires())) {
-      if (*end <= options_.now) Problem(want, "expires", "the expiry date is in the past");
+      Check(want, node::CheckSecretExpiry(*end, options_.now));
       request.mutable_expires()->set_seconds(absl::ToUnixSeconds(*end));
     }
     Step(is_new ? "add" : "change", "secret", want.name(), want, request, details);
@@ -236,18 +242,47 @@ class Planner {
       AddDetail(std::string(line));
   }
 
+  // Removals come last, except for that of a webhook which is in the way of an addition.
+  bool PruneEarly(const config::WebhookEntry& webhook) {
+    return options_.prune && RemoveIfOmitted(webhook);
+  }
+
+  bool RemoveIfOmitted(const config::WebhookEntry& webhook) {
+    const std::string& name = webhook.name();
+    if (ByName(want_.webhooks()).Has(name) || !removed_webhooks_.insert(name).second) return false;
+    auto request = RequestFrom<admin::WebhookChangeRequest>(webhook);
+    request.set_action("remove");
+    Remove("webhook", name, request);
+    --webhook_count_;
+    return true;
+  }
+
+  void FreeUserName(const config::UserEntry& want) {
+    for (const config::WebhookEntry& one : have_.webhooks()) {
+      if (one.user() != want.name() || PruneEarly(one)) continue;
+      Check(want,
+            node::FormerUserError(want.name(), "a webhook", {"webhook remove", {one.name()}}));
+    }
+  }
+
+  void MakeRoomFor(const config::WebhookEntry& want) {
+    ++webhook_count_;
+    for (const config::WebhookEntry& one : have_.webhooks()) {
+      if (!node::CheckWebhookCount(webhook_count_).ok()) PruneEarly(one);
+    }
+    Check(want, node::CheckWebhookCount(webhook_count_));
+  }
+
   void PlanEntry(config::UserEntry have, const config::UserEntry& want, bool is_new) {
     if (want.contact().empty() && state_.cluster.feature_level() < kNoContactLevel)
       have.clear_contact();
     Details details = Differences(have, want);
-    auto rights = RequestFrom<admin::UserRights>(want);
-    rights.set_limit(want.rate_limit().empty() ? "none" : want.rate_limit());
-    rights.set_message_bytes_max(want.message_bytes_max());
-    rights.set_connections_max(want.connections_max());
+    const admin::UserRights rights = RightsOf(want);
     if (is_new) {
+      FreeUserName(want);
       auto request = RequestFrom<admin::UserAddRequest>(want);
       *request.mutable_rights() = rights;
-      request.set_password(Secret(want, "password", SecretKind::kPassword, details));
+      request.set_password(Secret(want, "password", node::CheckUserPassword, details));
       return Step("add", "user", want.name(), want, request, details);
     }
     if (!details.empty()) {
@@ -260,7 +295,7 @@ class Planner {
     }
     if (!SetsAgain(want.password())) return;
     auto request = RequestFrom<admin::UserPasswordRequest>(want);
-    request.set_password(Secret(want, "password", SecretKind::kPassword, details));
+    request.set_password(Secret(want, "password", node::CheckUserPassword, details));
     Step("change", "user", want.name(), want, request, details);
   }
 
@@ -277,6 +312,8 @@ class Planner {
       admin::DkimAddRequest request;
       request.set_domain(domain);
       request.set_ed25519(true);
+      if (!have.Has(domain)) request.set_cname_zone(want.cname_zone());
+      Check(want, node::CheckedDkimRequest(request).status());
       Step("change", "dkim", domain, want, request, {{"ed25519", "false -> true"}});
     }
   }
@@ -286,18 +323,12 @@ class Planner {
     if (SharesAllHostnames(want, state_)) have.set_shared_only(want.shared_only());
     Details details = Differences(have, want);
     if (have_.has_acme() && details.empty() && !SetsAgain(want.authority())) return;
-    const std::string& known = state_.acme.directory();
-    const bool is_new_ca =
-        known.empty() || (!want.directory().empty() && want.directory() != known);
-    if (is_new_ca && !want.accept_terms()) {
-      Problem(want, "accept_terms", "read the CA's terms of service, and set accept_terms: true");
-    }
-    auto request = RequestFrom<admin::AcmeEnableRequest>(want);
-    request.set_contact(want.contact());
-    request.set_shared_only(want.shared_only());
-    *request.mutable_names() = want.shared_names();
+    admin::AcmeEnableRequest request = EnableRequestOf(want);
+    auto account = RequestFrom<record::AcmeAccount>(have);
+    account.set_directory(state_.acme.directory());
+    Check(want, node::EnabledAccount(account, request).status());
     if (IsGiven(want.authority())) {
-      request.set_authority(Secret(want, "authority", SecretKind::kAuthority, details));
+      request.set_authority(Secret(want, "authority", node::CheckAuthorityPem, details));
     }
     Step(have_.has_acme() ? "change" : "add", "acme", "", want, request, details);
   }
@@ -317,25 +348,28 @@ class Planner {
 
   void PlanEntry(config::WebhookEntry have, const config::WebhookEntry& want, bool is_new) {
     if (!want.has_url()) {
+      auto kept = RequestFrom<admin::WebhookSettings>(want);
+      kept.set_url(have.url());
       if (is_new) Problem(want, "url", "a new webhook needs a url");
+      if (have.allow_http()) Check(want, node::CheckWebhookUrl(kept));
       have.clear_url();
     }
     Details details = Differences(have, want);
     auto request = RequestFrom<admin::WebhookUpdateRequest>(want);
     CopyCommonFields(want, request.mutable_settings());
     if (have.format() != want.format() || SetsAgain(want.secret())) {
-      const SecretKind kind = want.format() == "standard"  ? SecretKind::kStandardWebhook
-                              : want.format() == "mailgun" ? SecretKind::kMailgunWebhook
-                                                           : SecretKind::kListmonkWebhook;
-      request.set_secret(Secret(want, "secret", kind, details));
+      const auto check =
+          std::bind_front(node::CheckWebhookSecret, *node::ParseWebhookFormat(want.format()));
+      request.set_secret(Secret(want, "secret", check, details));
     }
     if (!want.has_basic_auth()) {
       if (have.has_basic_auth()) details.push_back({"basic_auth", "(none)"});
     } else if (!have.has_basic_auth() || SetsAgain(want.basic_auth())) {
-      request.set_basic_auth(Secret(want, "basic_auth", SecretKind::kBasicAuth, details));
+      request.set_basic_auth(Secret(want, "basic_auth", CheckBasicAuthText, details));
     }
     CheckFilters(want, !details.empty());
     if (is_new) {
+      MakeRoomFor(want);
       auto add = RequestFrom<admin::WebhookAddRequest>(request);
       *add.mutable_settings() = request.settings();
       return Step("add", "webhook", want.name(), want, add, details);
@@ -371,8 +405,7 @@ class Planner {
     // Operators first, so that an interrupted run leaves one.
     for (const bool operators : {true, false}) {
       for (const config::AdministratorEntry& want : want_.administrators()) {
-        admin::AccessRole role = admin::ACCESS_ROLE_UNSET;
-        admin::AccessRole_Parse(absl::AsciiStrToUpper(want.role()), &role);
+        const admin::AccessRole role = RoleOf(want);
         const Details details = Differences(have[want.name()], want);
         if (details.empty() || operators != (role == admin::OPERATOR)) continue;
         auto change = RequestFrom<admin::AccountChangeRequest>(want);
@@ -381,6 +414,7 @@ class Planner {
           Step("change", "administrator", want.name(), want, change, details);
           continue;
         }
+        Check(want, node::CheckAccountCount(++account_count_));
         auto add = RequestFrom<admin::AccountAddRequest>(change);
         add.set_no_password(true);  // An invitation is a secret.
         Step("add", "administrator", want.name(), want, add, details);
@@ -433,9 +467,7 @@ class Planner {
   }
 
   void PlanRemovals() {
-    admin::WebhookChangeRequest webhook;
-    webhook.set_action("remove");
-    RemoveOmitted("webhook", have_.webhooks(), want_.webhooks(), webhook);
+    for (const config::WebhookEntry& one : have_.webhooks()) RemoveIfOmitted(one);
     RemoveOmitted("user", have_.users(), want_.users(), admin::UserRemoveRequest());
     RemoveOmittedKeys();
     if (have_.has_acme() && !want_.has_acme()) Remove("acme", "", admin::AcmeDisableRequest());
@@ -480,6 +512,10 @@ class Planner {
   const config::ClusterFile have_ = EntriesOf(state_);
   // The one that is in force afterwards.
   const std::string policy_ = want_.has_policy() ? file_.PolicyText() : state_.policy.policy_text();
+  // After the steps so far.
+  size_t webhook_count_ = have_.webhooks_size();
+  size_t account_count_ = have_.administrators_size();
+  std::set<std::string> removed_webhooks_;
   ApplyPlan plan_;
 };
 

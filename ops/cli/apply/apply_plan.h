@@ -1,6 +1,7 @@
 // ops/cli/apply/apply_plan.h
 // The calls of the admin API that make a cluster match a cluster file. Each step depends only on
-// those before it, and removals come last, so a new plan completes an interrupted one.
+// those before it, and removals come as late as possible, so a new plan completes an interrupted
+// one.
 // Threads: pure.
 #pragma once
 

@@ -162,7 +162,7 @@ TEST_F(ApplyPlanTest, OnlyForceEmptiesThePolicy) {
 TEST_F(ApplyPlanTest, SecretsAreCheckedAndSetOnlyWhenNeeded) {
   const std::string text = "users { name: 'u' password { env: 'long enough' } }";
   EXPECT_THAT(Plan("users { name: 'u' }"), HasSubstr("needs password {"));
-  EXPECT_THAT(Plan("users { name: 'u' password { env: 'short' } }"), HasSubstr("at least 8"));
+  EXPECT_THAT(Plan("users { name: 'u' password { env: 'short' } }"), HasSubstr("8 characters"));
   EXPECT_EQ(Plan(text), "add user u;");
   Add(state_.users, "users { name: 'u' }");
   EXPECT_EQ(Plan(text), "");

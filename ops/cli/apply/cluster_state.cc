@@ -39,6 +39,7 @@ void CopyCommonFields(const google::protobuf::Message& from, google::protobuf::M
   for (const auto* const field : fields) {
     const auto* const target = to->GetDescriptor()->FindFieldByName(field->name());
     if (target == nullptr || target->type() != field->type() || field->message_type()) continue;
+    to->GetReflection()->ClearField(to, target);
     const bool is_list = field->is_repeated();
     for (int i = 0; i < (is_list ? from.GetReflection()->FieldSize(from, field) : 1); ++i) {
       std::string text;

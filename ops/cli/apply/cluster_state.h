@@ -47,4 +47,11 @@ bool SharesAllHostnames(const config::AcmeEntry& acme, const ClusterState& state
 // Copies the fields of `from` that are set, and that `to` has with the same name and scalar type.
 void CopyCommonFields(const google::protobuf::Message& from, google::protobuf::Message* to);
 
+template <typename Request>
+Request RequestFrom(const google::protobuf::Message& entry) {
+  Request request;
+  CopyCommonFields(entry, &request);
+  return request;
+}
+
 }  // namespace holdfast::cli

@@ -1,6 +1,6 @@
 // ops/cli/apply/entry_checks.h
-// The rules of node/admin/services for the entries of a cluster file. The admin API cannot check
-// these objects without storing them, and a file must be refused before its first change.
+// Passes the entries of a cluster file to the checks of node/objects, as the requests that they
+// stand for, and finds repeated names.
 // Threads: pure.
 #pragma once
 
@@ -8,10 +8,10 @@
 
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "ops/cli/apply/cluster_file.h"
+#include "ops/cli/apply/cluster_state.h"
 
 namespace holdfast::cli {
 
@@ -19,17 +19,14 @@ namespace holdfast::cli {
 std::vector<node::ConfigProblem> CheckEntries(const ClusterFile& file,
                                               config::ClusterFile& content);
 
-enum class SecretKind {
-  kPolicySecret,
-  kPassword,
-  kStandardWebhook,
-  kMailgunWebhook,
-  kListmonkWebhook,
-  kBasicAuth,
-  kAuthority,
-};
-// What was expected instead of `value`; empty if it is valid.
-std::string_view ExpectedSecret(SecretKind kind, std::string_view value);
+admin::UserRights RightsOf(const config::UserEntry& user);
+// Without the authority.
+admin::AcmeEnableRequest EnableRequestOf(const config::AcmeEntry& acme);
+admin::AccessRole RoleOf(const config::AdministratorEntry& account);
+
+// An error of node/objects, at the field of `entry` that it names.
+node::ConfigProblem ProblemOf(const ClusterFile& file, const google::protobuf::Message& entry,
+                              const absl::Status& error);
 
 // The last second of a day such as "2027-11-30".
 std::optional<absl::Time> EndOfDay(const std::string& day);
