@@ -79,8 +79,8 @@ absl::StatusOr<record::AcmeAccount> EnabledAccount(record::AcmeAccount account,
 absl::StatusOr<std::string> CertifiableName(std::string_view name) {
   constexpr auto kBad = absl::StatusCode::kInvalidArgument;
   if (name.starts_with("*.")) {
-    return MakeStatus(kBad, "`{}` is a wildcard, which needs DNS-01: see `holdfast tls import`",
-                      name);
+    return WithRemedy(MakeStatus(kBad, "`{}` is a wildcard, which needs DNS-01", name),
+                      {"tls import"}, ": see {}");
   }
   if (name.ends_with('.')) name.remove_suffix(1);
   std::optional<std::string> key = smtp::DomainKey(name);

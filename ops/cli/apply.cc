@@ -5,12 +5,15 @@
 #include <algorithm>
 #include <cstdlib>
 #include <filesystem>
+#include <map>
+#include <span>
 #include <tuple>
 
 #include "base/clock.h"
 #include "base/text.h"
 #include "ops/cli/apply/apply_plan.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/confirmation.h"
 #include "ops/cli/member_changes.h"
 #include "ops/cli/members.h"
 #include "ops/cli/output/table_print.h"
@@ -84,10 +87,38 @@ absl::StatusOr<std::string> ReadReferencedSecret(const std::filesystem::path& cl
   return absl::NotFoundError(file.problems.front().ToString(path));
 }
 
+std::string ChangeLines(const std::string& title, const admin::ApplyChange& change) {
+  std::string lines = Shown(title) + '\n';
+  for (const std::string& line : change.details()) lines += format("  {}\n", Shown(line));
+  return lines;
+}
+
+bool RemovesFromMember(const MemberStep& step) {
+  const auto is_removal = [](const std::string& line) { return line.starts_with("- "); };
+  const auto is_dropped = [&step](const std::string& address) {
+    return std::ranges::count(step.after.source_addresses(), address) == 0;
+  };
+  return std::ranges::any_of(step.change.details(), is_removal) ||
+         std::ranges::any_of(step.before.source_addresses(), is_dropped);
+}
+
+// New ports may need the policy, and users and ACME need the ports.
+bool PrecedesMembers(const ApplyStep& step) {
+  return std::holds_alternative<admin::SecretSetRequest>(step.request) ||
+         std::holds_alternative<admin::PolicyApplyRequest>(step.request);
+}
+
+// Whether a new run may succeed although nobody has corrected anything.
+bool IsPassingFailure(const absl::Status& status) {
+  return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
+         absl::IsCancelled(status) || absl::IsAlreadyExists(status);
+}
+
 struct ApplyArguments {
   std::string file;
   bool dry_run = false;
   bool adopt = false;
+  bool asks = false;
   ApplyOptions options;
   NodeRenewalRequest renewal;
 };
@@ -102,17 +133,65 @@ class ApplyRun {
     const bool done = ReadAndApply();
     if (session_.json()) session_.PrintJson(report_);
     if (!done) return;
-    const bool differs =
-        report_.changed() || !report_.membership_commands().empty() || !report_.overrides().empty();
-    if (arguments_.dry_run && differs) session_.ReportDifference();
     if (!session_.json()) PrintSummary();
+    if (arguments_.dry_run ? Differs() : !report_.different_secrets().empty())
+      session_.ReportDifference();
+    if (!arguments_.dry_run && !report_.overrides().empty())
+      session_.Fail("the file is not in effect, because node files override it; see --adopt");
   }
 
  private:
+  bool Differs() const {
+    return report_.changed() || !report_.membership_commands().empty() ||
+           !report_.overrides().empty() || !report_.different_secrets().empty();
+  }
+
+  // The lock is free while the question waits, so the plan is made again afterwards.
   bool ReadAndApply() {
     std::string bytes;
     if (!session_.ReadBytes(arguments_.file, &bytes)) return false;
     const ClusterFile file(bytes);
+    while (LockAndApply(file)) {
+      if (unconfirmed_.empty()) return true;
+      session_.out() << (confirmed_.empty() ? "" : "the cluster has changed meanwhile\n")
+                     << unconfirmed_;
+      if (!Confirm(session_, "This removes or replaces settings. Apply it")) return false;
+      confirmed_ = std::exchange(unconfirmed_, "");
+    }
+    return false;
+  }
+
+  bool NeedsConfirmation(const ApplyPlan& plan, const MemberPlan& members) {
+    if (!arguments_.asks || (std::ranges::none_of(plan.steps, &ApplyStep::removes) &&
+                             std::ranges::none_of(members.steps, RemovesFromMember)))
+      return false;
+    std::string text;
+    for (const ApplyStep& step : plan.steps) text += ChangeLines(step.place.text, step.change);
+    for (const MemberStep& step : members.steps) text += ChangeLines(step.place.text, step.change);
+    if (text != confirmed_) unconfirmed_ = text;
+    return text != confirmed_;
+  }
+
+  // Each is read once, because it may be a pipe.
+  absl::StatusOr<std::string> SecretAt(const config::SecretReference& reference) {
+    const auto [entry, is_new] = secrets_.try_emplace(reference.SerializeAsString());
+    if (is_new) entry->second = ReadReferencedSecret(arguments_.file, reference);
+    return entry->second;
+  }
+
+  absl::StatusOr<bool> IsStored(const admin::SecretCompareRequest& request) {
+    // Otherwise each further secret would wait for its own timeout.
+    if (absl::IsDeadlineExceeded(compared_)) return compared_;
+    admin::SecretCompareResponse response;
+    compared_ = Ask(&admin::Secrets::Stub::SecretCompare, request, &response);
+    if (absl::IsUnimplemented(compared_))
+      return absl::UnimplementedError("this node runs an older version");
+    HOLDFAST_RETURN_IF_ERROR(compared_);
+    return response.same();
+  }
+
+  // Changes nothing if it sets `unconfirmed_`.
+  bool LockAndApply(const ClusterFile& file) {
     ClusterState state;
     if (!IsValid(file.problems()) || !ReadMembership(session_, &state)) return false;
     if (state.cluster.feature_level() < kApplyLevel) {
@@ -127,21 +206,34 @@ class ApplyRun {
     if (!AwaitReports(file, state) || !ReadClusterObjects(session_, &state) ||
         !ReadMembers(session_, &state.cluster, &state.members) || !ComparePolicy(file, &diff))
       return false;
-    ApplyPlan plan = PlanApply(file, state, diff, arguments_.options);
+    ApplyOptions options = arguments_.options;
+    options.read_secret = std::bind_front(&ApplyRun::SecretAt, this);
+    options.is_stored = std::bind_front(&ApplyRun::IsStored, this);
+    ApplyPlan plan = PlanApply(file, state, diff, options);
     MemberPlan members =
         PlanMemberSettings(file, state, arguments_.adopt, arguments_.options.force);
     if (!arguments_.options.force) CheckPeerAddressesDiffer(state, members);
     plan.problems.insert(plan.problems.end(), members.problems.begin(), members.problems.end());
     if (!IsValid(plan.problems) || (!arguments_.dry_run && !PrepareMembers(members))) return false;
+    if (NeedsConfirmation(plan, members)) return true;
+    for (const std::string& one : plan.uncompared_secrets) {
+      report_.add_uncompared_secrets(Shown(one));
+      session_.err() << format("note: not compared: {}\n", Shown(one));
+    }
+    for (const std::string& one : plan.different_secrets) report_.add_different_secrets(one);
     for (const std::string& one : plan.omitted) report_.add_omitted(one);
     for (const std::string& one : plan.membership_commands) report_.add_membership_commands(one);
-    for (ApplyStep& step : plan.steps) {
-      if (!arguments_.dry_run && !(session_.Check(lease.Renew()) && Execute(step))) {
-        return StopAt(step.place);
-      }
+    const auto rest = std::ranges::find_if_not(plan.steps, PrecedesMembers);
+    return ChangeObjects({plan.steps.begin(), rest}, lease) && ChangeMembers(members, lease) &&
+           ChangeObjects({rest, plan.steps.end()}, lease);
+  }
+
+  bool ChangeObjects(std::span<ApplyStep> steps, RestartLease& lease) {
+    for (ApplyStep& step : steps) {
+      if (!arguments_.dry_run && !Succeeded(Execute(step, lease), step.place)) return false;
       Record(step.place.text, step.change);
     }
-    return ChangeMembers(members, lease);
+    return true;
   }
 
   bool AwaitReports(const ClusterFile& file, const ClusterState& state) {
@@ -151,9 +243,14 @@ class ApplyRun {
            session_.Check(AwaitMemberReports(session_));
   }
 
-  bool StopAt(node::ConfigProblem place) {
-    place.text = format("stopped at `{}`, after {}; run the command again to continue", place.text,
-                        ChangeCount());
+  bool Succeeded(const absl::Status& status, const node::ConfigProblem& place) {
+    return session_.Check(status) || StopAt(place, IsPassingFailure(status));
+  }
+
+  bool StopAt(node::ConfigProblem place, bool may_pass) {
+    place.text =
+        format("stopped at `{}`, after {}; {}", place.text, ChangeCount(),
+               may_pass ? "run the command again to continue" : "correct this error to continue");
     PrintProblem(place);
     return false;
   }
@@ -161,10 +258,7 @@ class ApplyRun {
   void Record(const std::string& title, const admin::ApplyChange& change) {
     report_.set_changed(true);
     *report_.add_changes() = change;
-    if (session_.json()) return;
-    session_.out() << Shown(title) << '\n';
-    for (const auto& line : change.details()) session_.out() << "  " << Shown(line) << '\n';
-    session_.out().flush();
+    if (!session_.json()) session_.out() << ChangeLines(title, change) << std::flush;
   }
 
   bool PrepareMembers(const MemberPlan& plan) {
@@ -186,12 +280,12 @@ class ApplyRun {
     }
     const std::string& reason = arguments_.options.reason;
     for (const MemberStep& step : plan.steps) {
-      if (!arguments_.dry_run &&
-          !(AddCertificateHosts(session_, arguments_.renewal, step.after.node_id(),
-                                step.certificate_hosts) &&
-            session_.Check(
-                Annotate(ChangeMember(session_, step, lease, reason), step.change.name())))) {
-        return StopAt(step.place);
+      if (!arguments_.dry_run) {
+        if (!AddCertificateHosts(session_, arguments_.renewal, step.after.node_id(),
+                                 step.certificate_hosts))
+          return StopAt(step.place, /*may_pass=*/false);
+        const absl::Status changed = ChangeMember(session_, step, lease, reason);
+        if (!Succeeded(Annotate(changed, step.change.name()), step.place)) return false;
       }
       Record(step.place.text, step.change);
     }
@@ -214,7 +308,7 @@ class ApplyRun {
     admin::PolicyDiffRequest request;
     request.set_policy_text(file.policy_in_place());
     if (!session_.Call(&admin::Admin::Stub::PolicyDiff, request, diff)) return false;
-    PrintProblems(diff->warnings(), arguments_.file, "warning: ", session_);
+    if (confirmed_.empty()) PrintProblems(diff->warnings(), arguments_.file, "warning: ", session_);
     return true;
   }
 
@@ -232,44 +326,56 @@ class ApplyRun {
     return false;
   }
 
-  bool Execute(ApplyStep& step) {
+  template <typename Service, typename Request, typename Response>
+  absl::Status Ask(Session::Method<Service, Request, Response> method, const Request& request,
+                   Response* response) {
     session_.RenewDefaultTimeout();
-    return std::apply([&](auto... method) { return (CallIfItsMethod(method, step) && ...); },
-                      kApplyMethods);
+    return FromGrpc(session_.Ask(method, request, response));
+  }
+
+  absl::Status Execute(ApplyStep& step, RestartLease& lease) {
+    HOLDFAST_RETURN_IF_ERROR(lease.Renew());
+    absl::Status status;
+    std::apply([&](auto... method) { (status.Update(CallIfItsMethod(method, step)), ...); },
+               kApplyMethods);
+    return absl::IsDeadlineExceeded(status) ? Annotate(status, "the outcome is unknown") : status;
   }
 
   template <typename Service, typename Request, typename Response>
-  bool CallIfItsMethod(Session::Method<Service, Request, Response> method, ApplyStep& step) {
+  absl::Status CallIfItsMethod(Session::Method<Service, Request, Response> method,
+                               ApplyStep& step) {
     const Request* const request = std::get_if<Request>(&step.request);
-    if (request == nullptr) return true;
+    if (request == nullptr) return absl::OkStatus();
     Response response;
-    return session_.Call(method, *request, &response) && Finish(response, step);
+    HOLDFAST_RETURN_IF_ERROR(Ask(method, *request, &response));
+    return Finish(response, step);
   }
 
-  bool Finish(const google::protobuf::Message&, ApplyStep&) { return true; }
+  absl::Status Finish(const google::protobuf::Message&, ApplyStep&) { return absl::OkStatus(); }
 
-  bool Finish(const admin::PolicyApplyResponse& response, ApplyStep&) {
+  absl::Status Finish(const admin::PolicyApplyResponse& response, ApplyStep&) {
     for (const admin::PolicyProblem& problem : response.problems()) session_.Fail(problem.text());
-    return response.problems().empty();
+    return response.problems().empty() ? absl::OkStatus()
+                                       : absl::InvalidArgumentError("the policy was refused");
   }
 
-  bool Finish(const admin::UserAddResponse& response, ApplyStep& step) {
+  absl::Status Finish(const admin::UserAddResponse& response, ApplyStep& step) {
     for (const std::string& text : response.warnings()) step.change.add_details("note: " + text);
-    return true;
+    return absl::OkStatus();
   }
 
-  bool Finish(const admin::DkimAddResponse& response, ApplyStep& step) {
+  absl::Status Finish(const admin::DkimAddResponse& response, ApplyStep& step) {
     for (const admin::DkimRecord& record : response.key().records()) {
       step.change.add_details(
           format("publish: {}. IN {} {}", record.name(), record.type(), record.zone_value()));
     }
-    return true;
+    return absl::OkStatus();
   }
 
   // While ACME is off, the API hides the shared names, so no plan can know them.
-  bool Finish(admin::AcmeStatusResponse response, ApplyStep& step) {
+  absl::Status Finish(admin::AcmeStatusResponse response, ApplyStep& step) {
     const auto* const enable = std::get_if<admin::AcmeEnableRequest>(&step.request);
-    if (enable == nullptr) return true;
+    if (enable == nullptr) return absl::OkStatus();
     for (const std::string& text : response.warnings()) step.change.add_details("note: " + text);
     admin::AcmeDisableRequest surplus;
     surplus.set_reason(enable->reason());
@@ -278,8 +384,8 @@ class ApplyRun {
         surplus.add_names(one.name());
       }
     }
-    return surplus.names().empty() ||
-           session_.Call(&admin::Acme::Stub::AcmeDisable, surplus, &response);
+    if (surplus.names().empty()) return absl::OkStatus();
+    return Ask(&admin::Acme::Stub::AcmeDisable, surplus, &response);
   }
 
   std::string ChangeCount() const {
@@ -290,8 +396,15 @@ class ApplyRun {
     if (report_.changed()) {
       session_.out() << ChangeCount() << (arguments_.dry_run ? " would be made\n" : " made\n");
       if (!arguments_.dry_run) session_.TellWhere();
-    } else if (report_.membership_commands().empty() && report_.overrides().empty()) {
-      session_.out() << "no difference\n";
+    } else if (!Differs()) {
+      session_.out() << (report_.uncompared_secrets().empty()
+                             ? "no difference\n"
+                             : "no difference in what could be compared\n");
+    }
+    if (!report_.different_secrets().empty()) {
+      session_.out() << format(
+          "these secrets differ, and the old values stay in effect without --set-secrets:\n  {}\n",
+          fmt::join(report_.different_secrets(), "\n  "));
     }
     if (!report_.overrides().empty()) {
       session_.out()
@@ -312,6 +425,11 @@ class ApplyRun {
   Session& session_;
   const ApplyArguments& arguments_;
   admin::ApplyReport report_;
+  std::map<std::string, absl::StatusOr<std::string>> secrets_;
+  absl::Status compared_;  // Of the last comparison.
+  // Plans, as they are shown.
+  std::string confirmed_;
+  std::string unconfirmed_;
 };
 
 }  // namespace
@@ -326,9 +444,8 @@ void AddClusterApply(CLI::App& app, Session& session) {
                  "only print the difference, and exit with 4 if there is one");
   verb->add_flag("--prune", options.prune,
                  "remove what the file omits; it must end with `complete: true`");
-  verb->add_flag(
-      "--set-secrets", options.set_secrets,
-      "also set the passwords and secrets of existing objects, which cannot be compared");
+  verb->add_flag("--set-secrets", options.set_secrets,
+                 "replace the passwords and secrets that differ, instead of exiting with 4");
   verb->add_flag("--force", options.force,
                  "accept an empty or incomplete file, an empty policy, a shared peer address, and "
                  "the removal of signing "
@@ -344,18 +461,20 @@ void AddClusterApply(CLI::App& app, Session& session) {
       ->needs(authority);
   AddSshOptions(verb, &arguments->renewal.ssh, authority);
   verb->add_option("--reason", options.reason, "recorded in the audit log");
+  AddYesFlag(verb);
   verb->footer(
       "The file has the policy, secrets, users, DKIM domains, ACME, webhooks and administrators.\n"
       "It also has the services and the members' names; changing those restarts one node at a "
       "time.\n"
       "It is checked before the first change. Changes of membership are printed as commands.\n"
-      "If the command is interrupted, run it again.\n"
+      "On a terminal it asks before it removes anything. If it is interrupted, run it again.\n"
+      "`holdfast policy check` checks the file without a cluster.\n"
       "Examples:\n"
       "  holdfast apply cluster.textproto --dry-run\n"
       "  holdfast apply cluster.textproto --prune --reason \"ticket 4711\"");
-  session.OnRun(verb, [&session, arguments] {
+  session.OnRun(verb, [&session, arguments, verb] {
     arguments->options.now = SystemClock().Now();
-    arguments->options.read_secret = std::bind_front(ReadReferencedSecret, arguments->file);
+    arguments->asks = ShouldAsk(session, *verb) && !arguments->dry_run && arguments->file != "-";
     ApplyRun(session, *arguments).Run();
   });
 }

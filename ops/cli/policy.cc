@@ -14,6 +14,7 @@
 #include "base/written_text.h"
 #include "node/common/new_file.h"
 #include "node/config/config_reader.h"
+#include "ops/cli/apply/member_plan.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/confirmation.h"
 #include "ops/cli/formats/config_settings.h"
@@ -80,15 +81,29 @@ admin::PolicyCheckResponse CheckOffline(const std::string& text) {
   return response;
 }
 
+admin::PolicyCheckResponse CheckClusterFile(const std::string& text) {
+  const ClusterFile file(text);
+  admin::PolicyCheckResponse response = CheckOffline(file.policy_in_place());
+  AddPolicyProblems(file.problems(), response.mutable_problems());
+  if (!file.problems().empty()) return response;
+  ClusterState no_nodes;
+  no_nodes.cluster.set_feature_level(UINT32_MAX);
+  AddPolicyProblems(PlanMemberSettings(file, no_nodes, /*adopt=*/true, /*force=*/true).problems,
+                    response.mutable_problems());
+  return response;
+}
+
 void AddCheck(CLI::App* policy, Session& session) {
-  CLI::App* const verb = policy->add_subcommand("check", "Check a policy file for errors");
+  CLI::App* const verb =
+      policy->add_subcommand("check", "Check a policy or cluster file for errors");
   const auto file = std::make_shared<std::string>();
   const auto offline = std::make_shared<bool>(false);
-  verb->add_option("FILE", *file, "policy file; - for standard input")->required();
+  verb->add_option("FILE", *file, "policy or cluster file; - for standard input")->required();
   verb->add_flag("--offline", *offline,
                  "check without a node; the default if no node is specified and none runs here");
   verb->footer(
       "An offline check omits what depends on the cluster: secrets, feature level and listeners.\n"
+      "A cluster file is always checked offline.\n"
       "Examples:\n"
       "  holdfast policy check policy.textproto\n"
       "  holdfast policy check policy.textproto --offline");
@@ -99,7 +114,12 @@ void AddCheck(CLI::App* policy, Session& session) {
                                                     request.mutable_policy_text())) {
       return;
     }
-    if (*offline || (!session.node_is_named() && session.NoNodeRuns())) {
+    if (IsClusterFile(request.policy_text())) {
+      response = CheckClusterFile(request.policy_text());
+      if (!*offline)
+        session.err() << "note: `holdfast apply --dry-run` also checks the secrets, and what "
+                         "depends on the cluster\n";
+    } else if (*offline || (!session.node_is_named() && session.NoNodeRuns())) {
       response = CheckOffline(request.policy_text());
       if (!*offline) {
         session.err() << "note: no node is reachable, so secrets, feature level and listeners were "

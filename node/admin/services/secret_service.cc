@@ -13,7 +13,12 @@
 #include "node/admin/core/admin_views.h"
 #include "node/admin/core/record_problems.h"
 #include "node/common/error_detail.h"
+#include "node/http/webhooks/webhook_secrets.h"
 #include "node/objects/secret_checks.h"
+#include "node/replication/records/stored_secret.h"
+#include "node/security/acme/acme_records.h"
+#include "node/security/auth/password.h"
+#include "node/security/auth/user_keys.h"
 #include "node/security/outbound_auth/login_name.h"
 #include "proto/record.pb.h"
 #include "proto/secrets.grpc.pb.h"
@@ -36,12 +41,33 @@ std::vector<std::string> UsesOf(const PolicySettings& policy, const std::string&
   return uses;
 }
 
+absl::StatusOr<bool> IsStoredValue(const RecordStore& store,
+                                   const admin::SecretCompareRequest& request) {
+  const std::shared_ptr<const RecordSnapshot> records = store.Current();
+  const std::string field = format("{}.{}", request.kind(), request.field());
+  const std::string& value = request.value();
+  if (field == "acme.authority") return AcmeAccountOf(*records).authority() == value;
+  const RecordRow* const row = records->Find(request.kind(), request.name());
+  if (row == nullptr) return absl::NotFoundError("no object has this kind and name");
+  if (RecordStore::AuthorOf(*row).actor == kTokenServerActor)
+    return absl::FailedPreconditionError("the provider has replaced this refresh token");
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string stored, store.Secret(*row));
+  if (field == "secret.value") return SameBytes(stored, value);
+  if (field == "webhook.secret") return SameBytes(WebhookSecrets::Decode(stored).signing, value);
+  if (field == "webhook.basic_auth")
+    return SameBytes(WebhookSecrets::Decode(stored).basic_auth, value);
+  if (field != "user.password") return InvalidInput("field", "a cluster file has no such secret");
+  record::UserKeys keys;
+  return keys.ParseFromString(stored) && IsCurrentPassword(value, keys);
+}
+
 class SecretService final : public AdminMethods<admin::Secrets> {
  public:
   explicit SecretService(const SecretServiceParts& parts) : parts_(parts) {}
 
   HOLDFAST_ADMIN_METHOD(SecretSet, Set);
   HOLDFAST_ADMIN_METHOD(SecretList, List);
+  HOLDFAST_ADMIN_METHOD(SecretCompare, Compare);
   HOLDFAST_ADMIN_METHOD(SecretRemove, Remove);
   HOLDFAST_ADMIN_METHOD(SecretDiscard, Discard);
   HOLDFAST_ADMIN_METHOD(SecretRenew, Renew);
@@ -89,6 +115,13 @@ class SecretService final : public AdminMethods<admin::Secrets> {
       const absl::Status opened = parts_.record_store.Secret(row).status();
       if (!opened.ok()) secret.set_problem(std::string(Message(opened)));
     }
+    return absl::OkStatus();
+  }
+
+  absl::Status Compare(const AdminCall&, const admin::SecretCompareRequest& request,
+                       admin::SecretCompareResponse* response) const {
+    HOLDFAST_ASSIGN_OR_RETURN(const bool same, IsStoredValue(parts_.record_store, request));
+    response->set_same(same);
     return absl::OkStatus();
   }
 

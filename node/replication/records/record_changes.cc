@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "node/replication/records/record_kinds.h"
 #include "proto/access.pb.h"
+#include "proto/config.pb.h"
 
 namespace holdfast::node {
 namespace {
@@ -83,6 +84,16 @@ void CollectFields(const google::protobuf::Message& message, const std::string& 
   }
 }
 
+// A member's services are stored as the text of a node file.
+void CollectServices(const std::string& text, FieldValues* all) {
+  config::NodeConfig services;
+  if (!google::protobuf::TextFormat::ParseFromString(text, &services)) return;
+  for (const config::Listener& one : services.listeners())
+    (*all)["listeners"].push_back(format("{{ {} }}", one.ShortDebugString()));
+  services.clear_listeners();
+  CollectFields(services, "", all);
+}
+
 FieldValues FieldsOfRecord(const AuditObject& object, const std::string& bytes) {
   FieldValues all;
   // Also null in a program that has no code for this kind.
@@ -93,6 +104,7 @@ FieldValues FieldsOfRecord(const AuditObject& object, const std::string& bytes) 
   const std::unique_ptr<google::protobuf::Message> message(
       google::protobuf::MessageFactory::generated_factory()->GetPrototype(type)->New());
   if (message->ParseFromString(bytes)) CollectFields(*message, "", &all);
+  if (const auto services = all.extract("services")) CollectServices(services.mapped()[0], &all);
   return all;
 }
 

@@ -31,7 +31,7 @@ absl::Status ReplaceSecret(RecordStore& records, const std::string& name, uint64
   edit.open = RecordStore::OpenPart(*row);
   edit.secret = value;
   return records.Change({std::move(edit)},
-                        {"token server", "secret set", "it replaced the refresh token", name},
+                        {kTokenServerActor, "secret set", "it replaced the refresh token", name},
                         deadline);
 }
 

@@ -11,6 +11,9 @@
 
 namespace holdfast::node {
 
+// The author of a secret after ReplaceSecret().
+inline constexpr const char* kTokenServerActor = "token server";
+
 // Errors say what to do: kNotFound, or as RecordStore::Secret().
 absl::StatusOr<LoginSecret> StoredSecret(const RecordStore& records, const std::string& name);
 

@@ -21,6 +21,13 @@ void DropEndedPasswords(absl::Time now, record::UserKeys* keys) {
                   passwords.end());
 }
 
+bool IsCurrentPassword(std::string_view password, const record::UserKeys& keys) {
+  const absl::StatusOr<std::string> prepared = PreparedPassword(password);
+  return prepared.ok() && !keys.passwords().empty() &&
+         SameBytes(KeysOf(*prepared, keys.salt(), keys.iterations()).stored_key,
+                   keys.passwords(0).stored_key());
+}
+
 absl::Status SetPassword(std::string_view password, absl::Time now, absl::Duration keep_old,
                          record::UserKeys* keys) {
   HOLDFAST_ASSIGN_OR_RETURN(const std::string prepared, PreparedPassword(password));

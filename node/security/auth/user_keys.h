@@ -20,6 +20,9 @@ inline constexpr int kPasswordsMax = 4;
 absl::Status SetPassword(std::string_view password, absl::Time now, absl::Duration keep_old,
                          record::UserKeys* keys);
 
+// Whether it is the newest password.
+bool IsCurrentPassword(std::string_view password, const record::UserKeys& keys);
+
 void DropEndedPasswords(absl::Time now, record::UserKeys* keys);
 
 }  // namespace holdfast::node

@@ -30,6 +30,7 @@ constexpr uint32_t kNoContactLevel = 5;
 struct FieldChange {
   std::string field;
   std::string text;  // Has no secret.
+  bool removes = false;
 };
 using Details = std::vector<FieldChange>;
 
@@ -53,8 +54,8 @@ class ByName {
 };
 
 // Lists are sets, and an absent field equals an empty one.
-std::string FieldText(const google::protobuf::Message& entry,
-                      const google::protobuf::FieldDescriptor* field) {
+std::set<std::string> FieldValues(const google::protobuf::Message& entry,
+                                  const google::protobuf::FieldDescriptor* field) {
   google::protobuf::TextFormat::Printer printer;
   printer.SetUseUtf8StringEscaping(true);
   std::set<std::string> values;
@@ -64,6 +65,10 @@ std::string FieldText(const google::protobuf::Message& entry,
     printer.PrintFieldValueToString(entry, field, is_list ? i : -1, &text);
     if (text != "\"\"" && text != "0") values.insert(text);
   }
+  return values;
+}
+
+std::string ValuesText(const std::set<std::string>& values) {
   return values.empty() ? "(none)" : format("{}", fmt::join(values, ", "));
 }
 
@@ -73,15 +78,23 @@ Details Differences(const google::protobuf::Message& have, const google::protobu
   for (int i = 1; i < want.GetDescriptor()->field_count(); ++i) {
     const auto* const field = want.GetDescriptor()->field(i);
     if (field->message_type() != nullptr) continue;
-    const std::string before = FieldText(have, field);
-    const std::string after = FieldText(want, field);
+    const std::set<std::string> before = FieldValues(have, field);
+    const std::set<std::string> after = FieldValues(want, field);
     if (before == after) continue;
     // A webhook's URL may contain a token, and certificates are long.
     const bool is_hidden = field->name() == "url" || field->name() == "authority";
     changes.push_back(
-        {field->name(), is_hidden ? "(new value)" : format("{} -> {}", before, after)});
+        {field->name(),
+         is_hidden ? "(new value)" : format("{} -> {}", ValuesText(before), ValuesText(after)),
+         field->is_repeated() ? !std::ranges::includes(after, before) : after.empty()});
   }
   return changes;
+}
+
+const config::SecretReference& ReferenceAt(const google::protobuf::Message& entry,
+                                           const std::string& field) {
+  return static_cast<const config::SecretReference&>(
+      entry.GetReflection()->GetMessage(entry, entry.GetDescriptor()->FindFieldByName(field)));
 }
 
 bool IsGiven(const config::SecretReference& reference) {
@@ -97,6 +110,12 @@ std::vector<node::ConfigProblem> MissingSecrets(std::string_view policy,
       node::ReadPolicy(policy, {.in_force = true, .secrets = std::move(names)}).problems;
   std::erase_if(problems, [](const auto& one) { return one.missing_secret.empty(); });
   return problems;
+}
+
+bool LosesSettings(std::string_view before, std::string_view after) {
+  return !SettingsWithout(PolicySettingsOf(before).value_or(ConfigSettings()),
+                          PolicySettingsOf(after).value_or(ConfigSettings()))
+              .empty();
 }
 
 bool HasNoSettings(std::string_view policy) {
@@ -153,6 +172,8 @@ class Planner {
     if (const auto* const reason = call.GetDescriptor()->FindFieldByName("reason")) {
       call.GetReflection()->SetString(&call, reason, options_.reason);
     }
+    step.removes =
+        std::string_view(action) == "remove" || std::ranges::any_of(details, &FieldChange::removes);
     step.change.set_action(action);
     step.change.set_kind(kind);
     step.change.set_name(name);
@@ -166,8 +187,7 @@ class Planner {
   // The value that a field refers to. Adds the field to `details`.
   std::string Secret(const Block& entry, const std::string& field, const SecretCheck& check,
                      Details& details) {
-    const auto& reference = static_cast<const config::SecretReference&>(
-        entry.GetReflection()->GetMessage(entry, entry.GetDescriptor()->FindFieldByName(field)));
+    const config::SecretReference& reference = ReferenceAt(entry, field);
     details.push_back({field, "(new value)"});
     if (!IsGiven(reference)) {
       Problem(
@@ -180,8 +200,25 @@ class Planner {
     return value.value_or("");
   }
 
-  bool SetsAgain(const config::SecretReference& reference) const {
-    return options_.set_secrets && IsGiven(reference);
+  // Compares a secret of an existing object, and reports a difference that stays.
+  bool SetsAgain(const char* kind, const Block& entry, const std::string& field) {
+    if (!IsGiven(ReferenceAt(entry, field))) return false;
+    const absl::StatusOr<std::string> value = options_.read_secret(ReferenceAt(entry, field));
+    auto request = RequestFrom<admin::SecretCompareRequest>(entry);
+    request.set_kind(kind);
+    request.set_field(field);
+    request.set_value(value.value_or(""));
+    const absl::StatusOr<bool> same =
+        value.ok() ? options_.is_stored(request) : absl::StatusOr<bool>(value.status());
+    if (same.value_or(false)) return false;
+    const std::string item =
+        format("{}: {}", Trimmed(format("{} {}", kind, request.name())), field);
+    if (!same.ok()) {
+      plan_.uncompared_secrets.push_back(format("{}: {}", item, Message(same.status())));
+    } else if (!options_.set_secrets) {
+      plan_.different_secrets.push_back(item);
+    }
+    return options_.set_secrets;
   }
 
   void CheckComplete() {
@@ -203,7 +240,7 @@ class Planner {
 
   void PlanEntry(const config::SecretEntry& have, const config::SecretEntry& want, bool is_new) {
     Details details = Differences(have, want);
-    if (!is_new && details.empty() && !SetsAgain(want.value())) return;
+    if (!is_new && details.empty() && !SetsAgain("secret", want, "value")) return;
     auto request = RequestFrom<admin::SecretSetRequest>(want);
     request.set_value(Secret(want, "value", node::CheckSecretValue, details));
     if (const std::optional<absl::Time> end = EndOfDay(want.expires())) {
@@ -238,6 +275,7 @@ class Planner {
     request.set_expected_version(diff.from_version());
     request.set_comment(options_.reason);
     Step("change", "policy", "", want_.policy(), request);
+    plan_.steps.back().removes = LosesSettings(state_.policy.policy_text(), policy_);
     for (const auto line : absl::StrSplit(diff.diff(), '\n', absl::SkipEmpty()))
       AddDetail(std::string(line));
   }
@@ -293,7 +331,7 @@ class Planner {
       request.set_no_contact(want.contact().empty() && !have.contact().empty());
       Step("change", "user", want.name(), want, request, std::exchange(details, {}));
     }
-    if (!SetsAgain(want.password())) return;
+    if (!SetsAgain("user", want, "password")) return;
     auto request = RequestFrom<admin::UserPasswordRequest>(want);
     request.set_password(Secret(want, "password", node::CheckUserPassword, details));
     Step("change", "user", want.name(), want, request, details);
@@ -322,7 +360,7 @@ class Planner {
     if (want.directory().empty()) have.clear_directory();
     if (SharesAllHostnames(want, state_)) have.set_shared_only(want.shared_only());
     Details details = Differences(have, want);
-    if (have_.has_acme() && details.empty() && !SetsAgain(want.authority())) return;
+    if (have_.has_acme() && details.empty() && !SetsAgain("acme", want, "authority")) return;
     admin::AcmeEnableRequest request = EnableRequestOf(want);
     auto account = RequestFrom<record::AcmeAccount>(have);
     account.set_directory(state_.acme.directory());
@@ -357,14 +395,14 @@ class Planner {
     Details details = Differences(have, want);
     auto request = RequestFrom<admin::WebhookUpdateRequest>(want);
     CopyCommonFields(want, request.mutable_settings());
-    if (have.format() != want.format() || SetsAgain(want.secret())) {
+    if (have.format() != want.format() || SetsAgain("webhook", want, "secret")) {
       const auto check =
           std::bind_front(node::CheckWebhookSecret, *node::ParseWebhookFormat(want.format()));
       request.set_secret(Secret(want, "secret", check, details));
     }
     if (!want.has_basic_auth()) {
-      if (have.has_basic_auth()) details.push_back({"basic_auth", "(none)"});
-    } else if (!have.has_basic_auth() || SetsAgain(want.basic_auth())) {
+      if (have.has_basic_auth()) details.push_back({"basic_auth", "(none)", true});
+    } else if (!have.has_basic_auth() || SetsAgain("webhook", want, "basic_auth")) {
       request.set_basic_auth(Secret(want, "basic_auth", CheckBasicAuthText, details));
     }
     CheckFilters(want, !details.empty());
@@ -489,6 +527,10 @@ class Planner {
       for (const std::string& source : member.source_addresses()) grow += ",source=" + source;
       if (member.store_only()) grow += format(" --store-only-node {}", id);
       ++id;
+    }
+    if (!grow.empty() && have_.members_size() == 1 && state_.cluster.nodes(0).address().empty()) {
+      const std::string own = ByName(want_.members())[have_.members(0).hostname()].peer_address();
+      if (!own.empty()) grow = " --peer-address " + own + grow;
     }
     if (!grow.empty()) plan_.membership_commands.push_back("holdfast cluster grow --ssh" + grow);
     for (const admin::ClusterNode& member : state_.cluster.nodes()) {

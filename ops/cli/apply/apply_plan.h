@@ -23,8 +23,8 @@ struct ApplyOptions {
   bool set_secrets = false;
   std::string reason;
   absl::Time now;
-  // Called only for values that the plan needs.
   std::function<absl::StatusOr<std::string>(const config::SecretReference&)> read_secret;
+  std::function<absl::StatusOr<bool>(const admin::SecretCompareRequest&)> is_stored;
 };
 
 struct ApplyStep {
@@ -41,6 +41,8 @@ struct ApplyStep {
   Request request;
   admin::ApplyChange change;  // Has no secret.
   node::ConfigProblem place;  // Its entry in the file, with a text such as "add user billing".
+  // It removes an object, a field or a value of a list, or replaces a setting of the policy.
+  bool removes = false;
 };
 
 struct ApplyPlan {
@@ -48,6 +50,9 @@ struct ApplyPlan {
   std::vector<ApplyStep> steps;
   std::vector<std::string> omitted;
   std::vector<std::string> membership_commands;
+  // As in ApplyReport.
+  std::vector<std::string> different_secrets = {};
+  std::vector<std::string> uncompared_secrets = {};
 };
 
 // `file` has no problems. `policy_diff` is the node's answer for its policy_in_place(), if any.

@@ -18,6 +18,7 @@ class ApplyPlanTest : public ::testing::Test {
   ApplyPlanTest() {
     // A variable's name is its value.
     options_.read_secret = [](const config::SecretReference& reference) { return reference.env(); };
+    options_.is_stored = [this](const admin::SecretCompareRequest&) { return is_stored_; };
   }
 
   static void Add(google::protobuf::Message& to, const std::string& text) {
@@ -58,6 +59,7 @@ class ApplyPlanTest : public ::testing::Test {
   admin::PolicyDiffResponse diff_;
   ApplyOptions options_;
   ApplyPlan plan_;
+  absl::StatusOr<bool> is_stored_ = false;
 };
 
 TEST_F(ApplyPlanTest, AnExportChangesNothing) {
@@ -169,6 +171,70 @@ TEST_F(ApplyPlanTest, SecretsAreCheckedAndSetOnlyWhenNeeded) {
   options_.set_secrets = true;
   ASSERT_EQ(Plan(text), "change user u;");
   EXPECT_THAT(plan_.steps[0].change.details(), ElementsAre("password: (new value)"));
+}
+
+TEST_F(ApplyPlanTest, ASecretIsSetUnlessItIsKnownToBeTheSame) {
+  const std::string text = "users { name: 'u' password { env: 'long enough' } }";
+  Add(state_.users, "users { name: 'u' }");
+  EXPECT_EQ(Plan(text), "");
+  EXPECT_THAT(plan_.different_secrets, ElementsAre("user u: password"));
+  is_stored_ = absl::UnimplementedError("too old");
+  EXPECT_EQ(Plan(text), "");
+  EXPECT_THAT(plan_.different_secrets, ElementsAre());
+  EXPECT_THAT(plan_.uncompared_secrets, ElementsAre("user u: password: too old"));
+  options_.set_secrets = true;
+  EXPECT_EQ(Plan(text), "change user u;");
+  is_stored_ = true;
+  EXPECT_EQ(Plan(text), "");
+}
+
+TEST_F(ApplyPlanTest, AStepKnowsWhetherItRemovesSomething) {
+  Add(state_.users, "users { name: 'u' rights { networks: '::1' limit: '5/1h' } }");
+  state_.policy.set_policy_text("trusted_networks: '::1'");
+  diff_.set_diff("+");
+  const std::pair<const char*, bool> cases[] = {
+      {"users { name: 'u' networks: ['::1', '::2'] rate_limit: '6/1h' }", false},
+      {"users { name: 'u' networks: '::2' rate_limit: '5/1h' }", true},
+      {"users { name: 'u' networks: '::1' }", true},
+      {"policy { trusted_networks: ['::2', '::1'] }", false},
+      {"policy { trusted_networks: '::2' }", true},
+      {"secrets { name: 's' value { env: 'x' } }", false}};
+  for (const auto& [text, removes] : cases) {
+    Plan(text);
+    EXPECT_EQ(plan_.steps.at(0).removes, removes) << text;
+  }
+}
+
+TEST_F(ApplyPlanTest, AFormerUsersWebhookIsPrunedFirstOrRefusesTheName) {
+  Add(state_.webhooks, "webhooks { name: 'w' settings { format: 'standard' user: 'u' } }");
+  const std::string text = "users { name: 'u' password { env: 'long enough' } } complete: true";
+  EXPECT_THAT(Plan(text), HasSubstr("holdfast webhook remove w"));
+  options_.prune = true;
+  EXPECT_EQ(Plan(text), "remove webhook w;add user u;");
+  EXPECT_THAT(Plan("webhooks { name: 'w' user: 'u' } " + text), HasSubstr("a former user"));
+}
+
+TEST_F(ApplyPlanTest, LimitsApplyToTheStateThatAStepMeets) {
+  for (int i = 0; i < 32; ++i) state_.webhooks.add_webhooks()->set_name(format("w{}", i));
+  for (int i = 0; i < 100; ++i) state_.acme.add_names()->set_name(format("n{}.test", i));
+  for (int i = 0; i < 1000; ++i) state_.accounts.add_accounts()->set_name(format("a{}", i));
+  Add(state_.acme, "enabled: true directory: 'https://ca.test'");
+  EXPECT_THAT(Plan("acme { shared_names: 'new.test' }"), HasSubstr("at most 100"));
+  EXPECT_THAT(Plan("administrators { name: 'new' role: 'viewer' }"), HasSubstr("1000 accounts"));
+  const std::string text =
+      "webhooks { name: 'new' url: 'https://a.test' format: 'mailgun' secret { env: 'x' } } "
+      "complete: true";
+  EXPECT_THAT(Plan(text), HasSubstr("32 webhooks"));
+  options_.prune = true;
+  EXPECT_THAT(Plan(text),
+              testing::StartsWith("remove webhook w0;add webhook new;remove webhook w1;"));
+}
+
+TEST_F(ApplyPlanTest, AKeptUrlMustSuitTheNewSettings) {
+  Add(state_.webhooks,
+      "webhooks { name: 'w' settings { url: 'http://a.test' format: 'standard' allow_http: true } "
+      "}");
+  EXPECT_THAT(Plan("webhooks { name: 'w' }"), HasSubstr("see allow_http"));
 }
 
 TEST_F(ApplyPlanTest, AnOperatorWhoCanLogInRemains) {

@@ -161,6 +161,19 @@ node::ConfigProblem ClusterFile::At(const google::protobuf::Message& entry,
   return {place.line, place.column, std::move(text)};
 }
 
+bool IsClusterFile(std::string_view text) {
+  for (int depth = 0; !text.empty();) {
+    const std::string token(text.substr(0, TokenLength(text)));
+    text.remove_prefix(token.size());
+    if (token == "{" || token == "<") ++depth;
+    if (token == "}" || token == ">") --depth;
+    const bool in_cluster = config::ClusterFile::descriptor()->FindFieldByName(token) != nullptr;
+    const bool in_policy = config::Policy::descriptor()->FindFieldByName(token) != nullptr;
+    if (depth == 0 && in_cluster != in_policy) return in_cluster;
+  }
+  return false;
+}
+
 std::string ClusterFileText(config::ClusterFile content, std::string_view policy) {
   for (config::WebhookEntry& webhook : *content.mutable_webhooks()) webhook.clear_url();
   std::string text = "policy {\n";

@@ -45,6 +45,9 @@ class ClusterFile {
   std::vector<node::ConfigProblem> problems_;
 };
 
+// Tells a cluster file from a policy, by its first field that only one of them has.
+bool IsClusterFile(std::string_view text);
+
 // `content` has no policy. Webhook URLs are left out, because any part of one may be a token.
 std::string ClusterFileText(config::ClusterFile content, std::string_view policy);
 

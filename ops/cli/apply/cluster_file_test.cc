@@ -13,6 +13,19 @@ TEST(ClusterFileTest, ThePolicyKeepsItsCommentsAndPlaces) {
   EXPECT_EQ(file.policy_in_place(), "          \n         \n  # }\n  a_bytes_max: 1024\n");
 }
 
+TEST(ClusterFileTest, ItIsToldFromAPolicy) {
+  for (const char* const text :
+       {"policy { routes {} }", "# routes\nusres { routes: 1 } users {", "dkim {}"})
+    EXPECT_TRUE(IsClusterFile(text)) << text;
+  for (const char* const text : {"", "# policy {\nroutes {} users {}", "rulse { users: 'a' }"})
+    EXPECT_FALSE(IsClusterFile(text)) << text;
+}
+
+TEST(ClusterFileTest, AValueOfAListHasItsOwnLine) {
+  EXPECT_EQ(
+      ClusterFile("users { name: 'a' senders: '@a.test'\nsenders: 'x' }").problems().at(0).line, 2);
+}
+
 TEST(ClusterFileTest, ErrorsNameTheirLineAndNoSecret) {
   const std::pair<std::string, std::string> cases[] = {
       {"user { }", "did you mean `users`?"},
@@ -29,7 +42,7 @@ TEST(ClusterFileTest, ErrorsNameTheirLineAndNoSecret) {
       {"users { name: 'a' contact: '\\xff' }", "UTF-8"},
       {"secrets { name: 'a' expires: '2027-02-30' }", "a date"},
       {"dkim { domain: 'a.test' bits: 512 }", "bits"},
-      {"acme { shared_names: '*.a.test' }", "host name"},
+      {"acme { shared_names: '*.a.test' }", "wildcard"},
       {"webhooks { name: 'a' url: 'https://a:hunter2@a.test' }", "url"},
       {"webhooks { name: 'a' url: 'https://a.test:99999' }", "url"},
       {"webhooks { name: 'a' url: 'http://a.test' }", "url"},
