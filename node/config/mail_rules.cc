@@ -29,6 +29,34 @@ void AddFieldEdits(const smtp::HeaderEdits& later, smtp::HeaderEdits* all) {
   all->added.insert(all->added.end(), later.added.begin(), later.added.end());
 }
 
+bool MatchesClient(const RuleList& list, const RuleClient& client) {
+  if (!client.address || list.networks.empty()) return list.matches_others;
+  std::optional<bool> found = list.Find(*client.address);
+  if (client.listener == client.address && !client.address->IsLoopback()) {
+    if (!found) found = list.Find(smtp::IpAddress::V4({127, 0, 0, 1}));
+    if (!found) found = list.Find(*smtp::IpAddress::Parse("::1"));
+  }
+  return found.value_or(list.matches_others);
+}
+
+// A smtp::RewriteLookup. A session keeps it while the policy may change.
+struct HeaderRewrites {
+  std::shared_ptr<const MailRules> owner;
+  std::string delimiters;
+  std::vector<std::pair<const MailRule*, uint32_t>> rules;  // With their places.
+
+  const smtp::AddressRewrite* operator()(const smtp::AddressField& field,
+                                         const smtp::Path& address) const {
+    std::vector<std::string> keys;
+    for (const auto& [rule, places] : rules) {
+      if ((places & smtp::FieldBit(field)) == 0) continue;
+      if (keys.empty() && !address.is_null()) keys = AccessKeysOf(address, delimiters);
+      if (rule->senders.Matches(keys)) return &*rule->each_address;
+    }
+    return nullptr;
+  }
+};
+
 }  // namespace
 
 MatchingRules::MatchingRules(const PolicySettings& policy, const RuleClient& client,
@@ -36,13 +64,12 @@ MatchingRules::MatchingRules(const PolicySettings& policy, const RuleClient& cli
     : policy_(&policy), sender_(std::move(sender)), is_cluster_(client.is_cluster) {
   if (policy.rules == nullptr) return;
   const std::vector<std::string> users = {std::string(client.user)};
-  const std::vector<std::string> senders = AccessKeysOf(sender_, policy.recipient_delimiter);
+  sender_keys_ = AccessKeysOf(sender_, policy.recipient_delimiter);
   for (const MailRule& rule : policy.rules->all) {
     const bool names_client = !rule.clients.empty() || !rule.users.empty();
     if (is_cluster_ && (rule.rejection || (names_client && !client.address))) continue;
-    const auto by_address = client.address ? rule.clients.Find(*client.address) : std::nullopt;
-    if (by_address.value_or(rule.clients.matches_others) && rule.users.Matches(users) &&
-        rule.senders.Matches(senders))
+    if (MatchesClient(rule.clients, client) && rule.users.Matches(users) &&
+        (rule.each_address || rule.senders.Matches(sender_keys_)))
       matching_.push_back(&rule);
   }
 }
@@ -50,18 +77,32 @@ MatchingRules::MatchingRules(const PolicySettings& policy, const RuleClient& cli
 MessageActions MatchingRules::ForMessage() const {
   MessageActions actions;
   actions.header.sets_reply_to = !is_cluster_;
-  bool is_rewritten = false;
+  const bool keeps_sender = sender_.is_null() || (!empty() && IsAtReturnDomain(*policy_, sender_));
+  HeaderRewrites header;
+  uint32_t replaced = 0;  // The places of the first rewrite without rewrite_in.
   for (const MailRule* rule : matching_) {
-    const bool rewrites = rule->sender && !std::exchange(is_rewritten, true);
-    if (rewrites) actions.header.from = rule->header.from;
-    if (rewrites && !sender_.is_null() && !IsAtReturnDomain(*policy_, sender_))
-      actions.sender = CompletedPath(*rule->sender, sender_);
+    const bool sets_sender = (rule->places & kEnvelopeSenderBit) != 0 && !keeps_sender &&
+                             !actions.sender && rule->senders.Matches(sender_keys_);
+    if (sets_sender) actions.sender = CompletedPath(*rule->sender, sender_);
+    bool rewrites = sets_sender;
+    if (rule->each_address) {
+      const uint32_t fields = rule->places & ~(replaced | kEnvelopeSenderBit);
+      if (fields != 0) header.rules.emplace_back(rule, fields);
+    } else if (rule->sender && replaced == 0) {
+      rewrites = true;
+      replaced = rule->places;
+      actions.header.from = rule->header.from;
+    }
     AddFieldEdits(rule->header, &actions.header);
     actions.hides_client |= rule->hides_client;
     if (rewrites || rule->hides_client || !rule->header.removed.empty() ||
         !rule->header.added.empty())
       actions.rules.push_back(rule);
   }
+  if (header.rules.empty()) return actions;
+  header.owner = policy_->rules;
+  header.delimiters = policy_->recipient_delimiter;
+  actions.header.rewrite_of = std::move(header);
   return actions;
 }
 

@@ -5,9 +5,10 @@
 //   rules.ForMessage();  rules.ForRecipient(recipient);
 //
 // Threads:  values and pure functions.
-// Lifetime: the policy outlives MatchingRules and its results.
+// Lifetime: the policy outlives MatchingRules and the `rules` of its results.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -27,6 +28,9 @@ struct RuleList : AccessList {
   }
 };
 
+// MAIL FROM, in a set of smtp::FieldBit().
+inline constexpr uint32_t kEnvelopeSenderBit = 1U << 31;
+
 struct MailRule {
   std::string name;
   int line = 0;
@@ -39,6 +43,9 @@ struct MailRule {
   std::optional<smtp::Path> sender;
   std::vector<smtp::Path> redirects;
   std::vector<smtp::Path> copies;
+  uint32_t places = 0;  // Where `sender` applies.
+  // With rewrite_in: `senders` selects addresses instead of messages.
+  std::optional<smtp::AddressRewrite> each_address;
   smtp::HeaderEdits header;
   bool hides_client = false;
 };
@@ -53,9 +60,13 @@ struct RuleClient {
   // The cluster has written the mail, so nothing rejects or copies it. Rules for clients or users
   // apply only to a DSN, which has the `address` and `user` of its message.
   bool is_cluster = false;
+  // The address to which it connected. A client with that address runs on this machine, as sendmail
+  // does, and also matches loopback.
+  std::optional<smtp::IpAddress> listener = std::nullopt;
 };
 
-// In both, `rules` are those that have an effect.
+// In both, `rules` are those that have an effect; smtp::EditHeader() names those that match
+// addresses in the header.
 struct MessageActions {
   std::vector<const MailRule*> rules;
   std::optional<smtp::Path> sender;  // For MAIL FROM.
@@ -83,6 +94,7 @@ class MatchingRules {
  private:
   const PolicySettings* policy_;
   smtp::Path sender_;
+  std::vector<std::string> sender_keys_;
   bool is_cluster_;
   std::vector<const MailRule*> matching_;
 };

@@ -50,6 +50,46 @@ TEST(MailRulesTest, AllRulesSeeTheOriginalAddressesAndTheFirstChangeWins) {
             " >x@new.example >old@y.example");
 }
 
+TEST(MailRulesTest, TheFirstRuleForAPlaceDecidesOnEachAddress) {
+  const std::string text = R"(
+    rules { name: "a" senders: "a@lan" rewrite_sender: "Büro <b@corp>" rewrite_in: "from" }
+    rules { name: "b" senders: "old" rewrite_sender: "whole@corp" }
+    rules { name: "c" senders: "lan" rewrite_sender: "@corp"
+            rewrite_in: ["envelope_sender", "header_sender"] }
+    rules { name: "d" senders: "!far" rewrite_sender: "any@corp" rewrite_in: "From" })";
+  const auto read = ReadAtLevel(text, 6);
+  ASSERT_TRUE(read.problems.empty()) << read.problems[0].text;
+  const auto edit = [&read](const char* sender, const char* header) {
+    const MessageActions actions =
+        MatchingRules(read.settings, {}, MailboxPath(sender)).ForMessage();
+    return actions.sender.value_or(MailboxPath(sender)).mailbox() + " " +
+           smtp::EditHeader(header, actions.header);
+  };
+  EXPECT_EQ(edit("a@lan", "From: x@far\r\nTo: x@lan\r\n"), "a@corp From: x@far\r\nTo: x@lan\r\n");
+  EXPECT_EQ(edit("", "From: x@lan\r\n"), " From: x@corp\r\n");
+  EXPECT_EQ(edit("x@far", "From: Scanner <>\r\n"), "x@far From: Scanner <any@corp>\r\n");
+  EXPECT_EQ(edit("x@old", "From: a@lan\r\n"),
+            "whole@corp From: =?utf-8?Q?B=C3=BCro?= <b@corp>\r\n");
+  EXPECT_EQ(edit("x@old", "From: x@lan\r\nReply-To: x@lan\r\n"),
+            "whole@corp From: whole@corp\r\nReply-To: x@corp\r\n");
+  EXPECT_FALSE(ReadAtLevel(text, 5).ok());
+  const std::string later = text + "rules { name: 'e' senders: 'x@lan' rewrite_sender: '@e' ";
+  EXPECT_FALSE(ReadAtLevel(later + "rewrite_in: 'Sender' }", 6).ok());
+  EXPECT_TRUE(ReadAtLevel(later + "rewrite_in: ['Sender', 'To'] }", 6).ok());
+}
+
+TEST(MailRulesTest, AClientOnThisMachineAlsoMatchesLoopback) {
+  const auto read = ReadAtLevel(R"(
+    rules { name: "a" clients: "127.0.0.0/8" copy_to: "loopback@x" }
+    rules { name: "b" clients: "192.0.2.0/24" copy_to: "net@x" }
+    rules { name: "c" clients: "!::1" copy_to: "remote@x" })");
+  RuleClient client{smtp::IpAddress::Parse("192.0.2.10")};
+  client.listener = client.address;
+  EXPECT_EQ(RuledEnvelope(read.settings, client, "", "t@z"), " +loopback@x +net@x");
+  client.address = smtp::IpAddress::Parse("192.0.2.11");
+  EXPECT_EQ(RuledEnvelope(read.settings, client, "", "t@z"), " +net@x +remote@x");
+}
+
 TEST(MailRulesTest, AMistakeIsRefusedWithItsLine) {
   const std::pair<const char*, const char*> mistakes[] = {
       {"", "no action"},
@@ -57,7 +97,13 @@ TEST(MailRulesTest, AMistakeIsRefusedWithItsLine) {
       {R"(senders: ["a.example", "!a.example"] reject: true)", "both an entry"},
       {R"(recipients: "a.example" hide_client: true)", "cannot match recipients"},
       {R"(reject: true copy_to: "a@b.example")", "use two rules"},
-      {R"(rewrite_sender: "A <a@b.example>")", "not a valid address"},
+      {R"(rewrite_sender: "A <a@b.example>")", "need rewrite_in"},
+      {R"(rewrite_sender: "A <a>" rewrite_in: "From")", "not a valid address"},
+      {R"(rewrite_sender: "a@b" rewrite_in: "Subject")", "cannot be rewritten"},
+      {R"(rewrite_sender: "a@b" rewrite_in: "To" add_reply_to: true)", "needs rewrite_in"},
+      {R"(rewrite_sender: "a@b" rewrite_in: "To" envelope_only: true)", "remove one"},
+      {R"(rewrite_sender: "a@b" rewrite_in: "To" hide_client: true)", "use two rules"},
+      {R"(hide_client: true rewrite_in: "To")", "needs rewrite_sender"},
       {R"(copy_to: "@b.example")", "not a valid address"},
       {R"(add_headers: "X-A: 1\r\nBcc: x")", "only printable"},
       {R"(add_headers: "X-A")", "one header field"},
@@ -70,7 +116,8 @@ TEST(MailRulesTest, AMistakeIsRefusedWithItsLine) {
       {R"(recipients: "a@two.example" redirect_to: "b@one.example")", "redirect loop"}};
   for (const auto& [rule, problem] : mistakes) {
     const char* first = R"(name: "a" recipients: "one.example" redirect_to: "a@two.example")";
-    const auto read = ReadAtLevel(format("\nrules {{ {} }} rules {{ name: 'b' {} }}", first, rule));
+    const auto read =
+        ReadAtLevel(format("\nrules {{ {} }} rules {{ name: 'b' {} }}", first, rule), 6);
     ASSERT_FALSE(read.problems.empty()) << rule;
     EXPECT_THAT(read.problems[0].text, testing::HasSubstr(problem));
     EXPECT_EQ(read.problems[0].line, 2);

@@ -1,5 +1,7 @@
 #include "node/config/rule_reader.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <map>
 #include <set>
@@ -18,6 +20,7 @@ constexpr int kMailRulesMax = 1000;
 constexpr int kRuleValuesMax = 20;
 constexpr int kRemovedFieldsMax = 200;
 constexpr size_t kAddedFieldBytesMax = 998;
+constexpr size_t kDisplayNameBytesMax = 200;
 
 // Duplicate detection, DKIM and the decoding of the body depend on these.
 constexpr std::string_view kRequiredFields[] = {
@@ -44,8 +47,7 @@ int CountAtMost(const ConfigScope& scope, std::string_view field, int max) {
 }
 
 std::optional<smtp::Path> ReadRuleAddress(const ConfigScope& scope, std::string_view field,
-                                          int index) {
-  const std::string text(Trimmed(scope.Text(field, index)));
+                                          int index, const std::string& text) {
   const bool is_domain = text.starts_with('@') && field != "copy_to";
   smtp::Path path = MailboxPath(is_domain ? "any" + text : text);
   if (path.domain.empty() || !smtp::IsAscii(path.local_part)) {
@@ -63,7 +65,8 @@ std::optional<smtp::Path> ReadRuleAddress(const ConfigScope& scope, std::string_
 std::vector<smtp::Path> ReadRuleAddresses(const ConfigScope& scope, std::string_view field) {
   std::vector<smtp::Path> paths;
   for (int i = 0, count = CountAtMost(scope, field, kRuleValuesMax); i < count; ++i) {
-    if (auto path = ReadRuleAddress(scope, field, i)) paths.push_back(*std::move(path));
+    if (auto path = ReadRuleAddress(scope, field, i, std::string(Trimmed(scope.Text(field, i)))))
+      paths.push_back(*std::move(path));
   }
   return paths;
 }
@@ -118,6 +121,73 @@ void ReadAddedFields(const ConfigScope& scope, smtp::HeaderEdits* edits) {
   }
 }
 
+uint32_t ReadRewritePlaces(const ConfigScope& scope) {
+  uint32_t all = 0;
+  for (int i = 0, count = CountAtMost(scope, "rewrite_in", kRuleValuesMax); i < count; ++i) {
+    const std::string name(Trimmed(scope.Text("rewrite_in", i)));
+    uint32_t places = smtp::EqualsIgnoreCase(name, "envelope_sender") ? kEnvelopeSenderBit : 0;
+    for (const smtp::AddressField& field : smtp::kAddressFields) {
+      const bool is_sender = field.role == smtp::AddressRole::kSender;
+      if (smtp::EqualsIgnoreCase(name, field.name) ||
+          smtp::EqualsIgnoreCase(name, is_sender ? "header_sender" : "header_recipient"))
+        places |= smtp::FieldBit(field);
+    }
+    if (places == 0) {
+      scope.ProblemAt("rewrite_in", i,
+                      format("`{}` cannot be rewritten; expected envelope_sender, header_sender, "
+                             "header_recipient, or an address field such as From. For envelope "
+                             "recipients, use redirect_to",
+                             name));
+    }
+    all |= places;
+  }
+  return all;
+}
+
+// Reduces "NAME <ADDRESS>" to the address, and returns the name in ASCII.
+std::optional<std::string> TakeDisplayName(const ConfigScope& scope, std::string* text) {
+  const smtp::AddressList list = smtp::ReadAddressList(*text, smtp::AddressRole::kSender);
+  if (!text->ends_with('>') || list.addresses.size() != 1 || !list.odd.empty()) return std::nullopt;
+  const smtp::ListedAddress& mailbox = list.addresses.front();
+  if (mailbox.name.size() > kDisplayNameBytesMax)
+    scope.Problem("rewrite_sender",
+                  format("a display name has at most {} bytes", kDisplayNameBytesMax));
+  std::string name(mailbox.name);
+  *text = mailbox.address;
+  return smtp::IsAscii(name) ? name : smtp::NamePhrase(smtp::PlainName(name));
+}
+
+void ReadRewrite(const ConfigScope& scope, bool envelope_only, MailRule* rule) {
+  const uint32_t places = ReadRewritePlaces(scope);
+  const bool has_from = (places & smtp::FieldBit(smtp::kFromField)) != 0;
+  smtp::AddressRewrite rewrite{rule->name, ""};
+  scope.ReadFlag("add_reply_to", &rewrite.adds_reply_to);
+  if (rewrite.adds_reply_to && !has_from)
+    scope.Problem("add_reply_to", "this needs rewrite_in with From or header_sender");
+  if (places != 0 && envelope_only)
+    scope.Problem("envelope_only", "rewrite_in already says what changes; remove one of the two");
+  if (!scope.Has("rewrite_sender")) {
+    if (places != 0) scope.ProblemAt("rewrite_in", 0, "this needs rewrite_sender");
+    return;
+  }
+  std::string text(Trimmed(scope.Text("rewrite_sender", -1)));
+  rewrite.name = TakeDisplayName(scope, &text);
+  if (rewrite.name && !has_from) {
+    scope.Problem("rewrite_sender",
+                  "a display name or angle brackets need rewrite_in with From or header_sender");
+  }
+  rule->sender = ReadRuleAddress(scope, "rewrite_sender", -1, text);
+  if (!rule->sender) return;
+  rewrite.address = format("{}@{}", rule->sender->local_part, rule->sender->domain);
+  rule->places = places == 0 ? kEnvelopeSenderBit : places;
+  if (places != 0) {
+    rule->each_address = std::move(rewrite);
+  } else if (!envelope_only) {
+    rule->header.from = rewrite.address;
+    rule->places |= smtp::FieldBit(smtp::kFromField) | smtp::FieldBit(smtp::kSenderField);
+  }
+}
+
 void ReadRuleActions(const ConfigScope& scope, MailRule* rule) {
   bool rejects = false;
   bool envelope_only = false;
@@ -128,9 +198,7 @@ void ReadRuleActions(const ConfigScope& scope, MailRule* rule) {
   if (rejects)
     rule->rejection =
         format("{} (rule {})", text.empty() ? "Recipient not allowed" : text, rule->name);
-  if (scope.Has("rewrite_sender")) rule->sender = ReadRuleAddress(scope, "rewrite_sender", -1);
-  if (rule->sender && !envelope_only)
-    rule->header.from = format("{}@{}", rule->sender->local_part, rule->sender->domain);
+  ReadRewrite(scope, envelope_only, rule);
   rule->redirects = ReadRuleAddresses(scope, "redirect_to");
   rule->copies = ReadRuleAddresses(scope, "copy_to");
   ReadRemovedFields(scope, &rule->header);
@@ -141,9 +209,17 @@ void ReadRuleActions(const ConfigScope& scope, MailRule* rule) {
   if (!text.empty() && !rejects) scope.Problem("text", "this needs `reject: true`");
   if (envelope_only && !scope.Has("rewrite_sender"))
     scope.Problem("envelope_only", "this needs rewrite_sender");
-  if (envelope_only && !rule->senders.matches_others && rule->senders.names.size() == 1 &&
-      rule->senders.names.contains("<>"))
-    scope.Problem("envelope_only", "this never applies, because the null sender is not rewritten");
+  if ((envelope_only || rule->each_address) && !rule->senders.matches_others &&
+      rule->senders.names.size() == 1 && rule->senders.names.contains("<>")) {
+    scope.Problem(envelope_only ? "envelope_only" : "rewrite_sender",
+                  "this never applies, because the null sender is not rewritten");
+  }
+  if (rule->each_address && (rule->hides_client || !rule->header.empty() ||
+                             !rule->redirects.empty() || !rule->copies.empty())) {
+    scope.ProblemAt(
+        "rewrite_in", 0,
+        "this rule matches single addresses, so it cannot have other actions; use two rules");
+  }
   if (rejects && delivers)
     scope.Problem("reject", "rejected mail is not changed or copied; use two rules");
   if (!rejects && !delivers) {
@@ -202,18 +278,47 @@ bool CoversOrigin(const MailRule& wide, const MailRule& narrow) {
          CoversList(wide.users, narrow.users, /*has_domains=*/false);
 }
 
+// Whether `earlier` takes all places of `rule`, given that it covers its origin.
+bool TakesRewrite(const MailRule& earlier, const MailRule& rule) {
+  if (!earlier.sender || !rule.sender) return false;
+  if (!earlier.each_address && !rule.each_address) return true;
+  // The two kinds of rule test different addresses against `senders`.
+  return (rule.places & ~earlier.places) == 0 &&
+         ((earlier.each_address && rule.each_address) || earlier.senders.empty());
+}
+
+// One warning for all, because warnings count against the limit on problems.
+void WarnOfOldImport(const ConfigScope& root, const std::vector<MailRule>& all) {
+  constexpr std::string_view kMaps[] = {"sender_canonical_maps", "canonical_maps",
+                                        "masquerade_domains", "smtp_generic_maps"};
+  std::vector<const MailRule*> old;
+  for (const MailRule& rule : all) {
+    const std::string map = rule.name.substr(0, rule.name.find_last_not_of("_0123456789") + 1);
+    if (rule.sender && !rule.each_address && std::ranges::count(kMaps, map) > 0)
+      old.push_back(&rule);
+  }
+  if (old.empty()) return;
+  root.Nested("rules", static_cast<int>(old.front() - all.data()))
+      .Note(
+          ProblemKind::kWarning, "name", -1,
+          format("the import of 0.5.0 wrote rules that match only MAIL FROM, whereas Postfix maps "
+                 "each address on its own: {}; at feature level 6, import again or add "
+                 "rewrite_in. To keep a rule as it is, rename it",
+                 fmt::join(NamesOf(old), ", ")));
+}
+
 void CheckRuleHasEffect(const ConfigScope& scope, const MailRule& rule,
                         std::span<const MailRule> earlier) {
   for (const MailRule& other : earlier) {
     // Not a mistake: such a rule may stop all mail for a while.
     if (other.rejection && CoversList(other.recipients, rule.recipients) &&
-        CoversOrigin(other, rule)) {
+        CoversOrigin(other, rule) && (!rule.each_address || other.senders.empty())) {
       return scope.Note(
           ProblemKind::kWarning, "name", -1,
           format("this rule has no effect on clients while the rule `{}` rejects their mail",
                  other.name));
     }
-    const bool rewrites = rule.sender && other.sender;
+    const bool rewrites = TakesRewrite(other, rule);
     const bool redirects = !rule.redirects.empty() && !other.redirects.empty() &&
                            CoversList(other.recipients, rule.recipients);
     if ((!rewrites && !redirects) || !CoversOrigin(other, rule)) continue;
@@ -314,6 +419,7 @@ std::shared_ptr<const MailRules> ReadMailRules(const ConfigScope& root, bool in_
     rules->all.push_back(std::move(rule));
   }
   if (!in_force) CheckRedirectLoops(root, rules->all);
+  if (!in_force) WarnOfOldImport(root, rules->all);
   return rules->all.empty() ? nullptr : rules;
 }
 

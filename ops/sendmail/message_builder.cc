@@ -1,10 +1,10 @@
 #include "ops/sendmail/message_builder.h"
 
 #include <algorithm>
-#include <array>
+#include <set>
 #include <utility>
 
-#include "ops/sendmail/address_list.h"
+#include "smtp/mime/address_fields.h"
 #include "smtp/mime/header_fields.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/data_framing.h"
@@ -13,9 +13,6 @@ namespace holdfast::sendmail {
 namespace {
 
 constexpr std::string_view kCrLf = "\r\n";
-// Fields in which a bare name, such as cron's "root (Cron Daemon)", gets this machine's domain.
-constexpr std::array<std::string_view, 5> kAddressFields = {"from", "sender", "reply-to", "to",
-                                                            "cc"};
 constexpr std::string_view kResent = "resent-";
 constexpr size_t kInvalidRecipientsMax = 50;
 constexpr size_t kInvalidRecipientBytesMax = 200;
@@ -61,37 +58,6 @@ Parts Divide(std::string_view content) {
     at = end == std::string_view::npos ? content.size() : end + kCrLf.size();
   }
   return {content.substr(0, at), content.substr(at)};
-}
-
-// Formats a display name: unchanged, in quotes, or as an encoded word (RFC 2047).
-std::string Phrase(std::string_view name) {
-  if (smtp::IsAscii(name)) {
-    std::string quoted = "\"";
-    for (const char c : name) {
-      if (c == '"' || c == '\\') quoted += '\\';
-      if (c >= ' ') quoted += c;
-    }
-    return quoted + '"';
-  }
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
-  constexpr size_t kWordBytesMax = 60;  // At most 75 with one more character and the closing "?=".
-  const std::string begin = smtp::IsValidUtf8(name) ? "=?utf-8?Q?" : "=?unknown-8bit?Q?";
-  std::string word = begin;
-  size_t word_begin = 0;
-  for (const char c : name) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (word.size() - word_begin > kWordBytesMax && (byte & 0xC0) != 0x80) {
-      word += "?=\r\n ";
-      word_begin = word.size();
-      word += begin;
-    }
-    if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')) {
-      word += c;
-    } else {
-      word += {'=', kDigits[byte >> 4], kDigits[byte & 15]};
-    }
-  }
-  return word + "?=";
 }
 
 // Returns the entry on one line, of limited length, and in UTF-8.
@@ -159,11 +125,11 @@ class Writer {
       if (!parameters.empty()) message_.recipient_parameters.emplace(recipient, parameters);
       to.push_back(std::move(recipient));
     };
-    AddressList list = ReadAddressList(text);
-    for (ListedAddress& listed : list.addresses) {
+    smtp::AddressList list = smtp::ReadAddressList(text);
+    for (smtp::ListedAddress& listed : list.addresses) {
       add(message_.recipients, WithoutLocalhost(std::move(listed.address)));
     }
-    for (const std::string& entry : list.odd) {
+    for (const std::string_view entry : list.odd) {
       if (message_.invalid_recipients.size() == kInvalidRecipientsMax) break;
       add(message_.invalid_recipients, PrintableEntry(entry));
     }
@@ -175,12 +141,12 @@ class Writer {
       return;
     }
     if (options_.sender->empty() || *options_.sender == "<>") return;
-    const AddressList list = ReadAddressList(*options_.sender);
+    const smtp::AddressList list = smtp::ReadAddressList(*options_.sender);
     if (list.addresses.size() != 1 || !list.odd.empty()) {
       message_.problem = "-f: `" + *options_.sender + "` is not a valid address";
       return;
     }
-    const ListedAddress& sender = list.addresses.front();
+    const smtp::ListedAddress& sender = list.addresses.front();
     message_.sender = sender.has_domain ? sender.address : Own(sender.address);
   }
 
@@ -188,6 +154,8 @@ class Writer {
   // prepends a block of them, so the first block applies.
   void CopyFields(std::string_view header) {
     const bool resent = IsResent(header);
+    for (std::string_view rest = header; const auto field = smtp::TakeField(rest);)
+      signed_.merge(smtp::NamesSignedBy(*field));
     bool block_ended = false;
     std::vector<std::string> seen;
     while (!header.empty()) {
@@ -211,7 +179,7 @@ class Writer {
       }
       Note(name);
       if (plain == "bcc") continue;
-      CopyField(plain, *field, before.substr(0, before.size() - header.size()));
+      CopyField(name, *field, before.substr(0, before.size() - header.size()));
     }
     if (!header_.empty() && !header_.ends_with(kCrLf)) header_ += kCrLf;
   }
@@ -231,22 +199,13 @@ class Writer {
   }
 
   // Copies the field, and qualifies bare names with this machine's domain.
-  void CopyField(std::string_view plain, const smtp::HeaderField& field, std::string_view whole) {
-    if (std::find(kAddressFields.begin(), kAddressFields.end(), plain) == kAddressFields.end()) {
+  void CopyField(const std::string& name, const smtp::HeaderField& field, std::string_view whole) {
+    const std::optional<std::string> value = smtp::QualifiedValue(field, facts_.domain);
+    if (value && !signed_.contains(name)) {
+      header_.append(field.name).append(": ").append(*value).append(kCrLf);
+    } else {
       header_ += whole;
-      return;
     }
-    const AddressList list = ReadAddressList(field.text);
-    const size_t text_begin = static_cast<size_t>(field.text.data() - whole.data());
-    size_t copied = 0;
-    for (const ListedAddress& listed : list.addresses) {
-      if (listed.has_domain) continue;
-      const size_t end = text_begin + listed.end;
-      header_ += whole.substr(copied, end - copied);
-      header_ += '@' + facts_.domain;
-      copied = end;
-    }
-    header_ += whole.substr(copied);
   }
 
   void AddMissingFields() {
@@ -256,13 +215,15 @@ class Writer {
     const std::string address = message_.sender.empty() ? Own(facts_.account) : message_.sender;
     const std::string& name =
         options_.full_name.empty() && !options_.sender ? facts_.full_name : options_.full_name;
-    header_ += "From: " + (name.empty() ? "" : Phrase(name) + " ") + "<" + address + ">\r\n";
+    header_ += "From: " + (name.empty() ? "" : smtp::NamePhrase(name) + " ") + "<" +
+               smtp::WriteMailbox({address, true}) + ">\r\n";
   }
 
   const Options& options_;
   const CallerFacts& facts_;
   BuiltMessage message_;
   std::string header_;
+  std::set<std::string> signed_;
   bool has_from_ = false;
   bool has_date_ = false;
   bool has_message_id_ = false;

@@ -280,6 +280,12 @@ class MessageRenderer {
            compiled_.attachment_bytes;
   }
 
+  absl::StatusOr<std::string> RenderFields() {
+    std::string header;
+    HOLDFAST_RETURN_IF_ERROR(AppendFields(header));
+    return header;
+  }
+
   const Evaluator& evaluator() const { return evaluator_; }
 
   absl::StatusOr<RenderedMessage> Render(const MessageStamp& stamp, size_t text_bytes_max) {
@@ -551,6 +557,11 @@ absl::StatusOr<uint64_t> MessageTemplate::Check(const TemplateRecipient& recipie
 absl::StatusOr<RenderedMessage> MessageTemplate::Render(const TemplateRecipient& recipient,
                                                         const MessageStamp& stamp) const {
   return MessageRenderer(*compiled_, recipient).Render(stamp, kExpandedTextBytesMax);
+}
+
+absl::StatusOr<std::string> MessageTemplate::RenderFields(
+    const TemplateRecipient& recipient) const {
+  return MessageRenderer(*compiled_, recipient).RenderFields();
 }
 
 const std::string& MessageTemplate::from_address() const { return compiled_->from_address; }

@@ -85,6 +85,8 @@ class MessageTemplate {
   // Errors: those of Check().
   absl::StatusOr<RenderedMessage> Render(const TemplateRecipient& recipient,
                                          const MessageStamp& stamp) const;
+  // Only the header fields that come from the draft and the recipient. Errors: those of Check().
+  absl::StatusOr<std::string> RenderFields(const TemplateRecipient& recipient) const;
 
   const std::string& from_address() const;
   // Whether a text refers to `unsubscribe_url`.

@@ -2,13 +2,16 @@
 
 #include <absl/strings/escaping.h>
 
+#include <algorithm>
 #include <array>
+#include <iterator>
 #include <optional>
 #include <utility>
 
 #include "base/ascii.h"
 #include "base/characters.h"
 #include "base/text.h"
+#include "smtp/mime/address_list.h"
 #include "smtp/mime/header_fields.h"
 #include "smtp/protocol/address.h"
 
@@ -68,7 +71,7 @@ bool MayShowAddress(std::string_view text) {
   return false;
 }
 
-// Parses one field's value. An entry is the text between two commas; a piece is its part inside or
+// Reads one field's tokens. An entry is the text between two commas; a piece is its part inside or
 // outside angle brackets. Each piece with an '@' counts, even where the grammar expects a display
 // name, because mail clients differ in which one they show.
 class FromReader {
@@ -77,20 +80,17 @@ class FromReader {
 
   void Read(std::string_view value) {
     const size_t found_before = found_.size();
-    for (size_t i = 0; i < value.size(); ++i) {
-      const char c = value[i];
-      if (c == '\\' && (quoted_ || comments_ > 0) && i + 1 < value.size()) {
-        ++i;
-        if (quoted_) piece_.append(value.substr(i - 1, 2));
-      } else if (comments_ > 0) {
-        comments_ += c == '(' ? 1 : c == ')' ? -1 : 0;
-      } else if (c == '"') {
-        quoted_ = !quoted_;
-        piece_ += c;
-      } else if (quoted_) {
-        if (c != '\r' && c != '\n') piece_ += c;
+    bool has_open_comment = false;
+    for (std::string_view rest = value; const auto token = TakeAddressToken(rest);) {
+      if (token->kind == AddressToken::kComment) {
+        has_open_comment = token->is_open;
+      } else if (token->kind == AddressToken::kSpecial) {
+        ReadSpecial(*token);
       } else {
-        ReadPlain(c);
+        has_at_ |=
+            token->kind == AddressToken::kText && token->text.find('@') != std::string_view::npos;
+        std::ranges::copy_if(token->text, std::back_inserter(piece_),
+                             [](char c) { return c != '\r' && c != '\n'; });
       }
     }
     EndEntry();
@@ -101,37 +101,19 @@ class FromReader {
     }
     // Mail clients differ on an entry that is entirely a comment, or in an unterminated one.
     const std::string_view text = Trimmed(value);
-    if (!text.empty() && (comments_ > 0 || found_.size() == found_before)) {
+    if (!text.empty() && (has_open_comment || found_.size() == found_before)) {
       found_.emplace_back(text);
     }
   }
 
  private:
-  void ReadPlain(char c) {
-    switch (c) {
-      case '(':
-        comments_ = 1;
-        return;
-      case '<':
-      case '>':
-        return EndPiece();
-      case ':':  // A group's name, or a route in front of an address: <@a.example:b@c.example>.
-        if (!has_at_ || piece_.front() == '@') {
-          piece_.clear();
-          has_at_ = false;
-          return;
-        }
-        return EndPiece();
-      case ',':
-      case ';':
-        return EndEntry();
-      case '@':
-        has_at_ = true;
-        break;
-      default:
-        break;
-    }
-    if (!IsBlankOrLineEnd(c)) piece_ += c;
+  void ReadSpecial(const AddressToken& token) {
+    if (token.Is(',') || token.Is(';')) return EndEntry();
+    const bool is_route = piece_.starts_with('@') && piece_.find(':') == std::string::npos;
+    if (!token.Is(':') || (has_at_ && !is_route)) return EndPiece();
+    // A group's name, or a route in front of an address: <@a.example:b@c.example>.
+    piece_.clear();
+    has_at_ = false;
   }
 
   void EndPiece() {
@@ -156,8 +138,6 @@ class FromReader {
   std::vector<std::string> odd_;  // Entries without an address.
   bool has_at_ = false;
   bool has_address_ = false;  // Whether the current entry has one.
-  bool quoted_ = false;
-  int comments_ = 0;  // The nesting depth of comments.
 };
 
 }  // namespace

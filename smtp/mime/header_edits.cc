@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "base/text.h"
+#include "smtp/mime/field_text.h"
 #include "smtp/mime/from_addresses.h"
 #include "smtp/mime/header_fields.h"
 #include "smtp/mime/trace_header.h"
@@ -13,62 +15,88 @@
 namespace holdfast::smtp {
 namespace {
 
-// What an address field has beside its first address, as it was written.
-struct DisplayName {
-  std::string_view phrase = {};
-  std::string_view comment = {};
-  bool needs_quotes = false;
+// The null path, unless the address is valid.
+Path PathOfMailbox(std::string_view address) {
+  PathRules rules;
+  rules.allow_utf8 = true;
+  return ParseMailbox(address, rules).path.value_or(Path());
+}
+
+struct RewrittenField {
+  std::optional<std::string> value = std::nullopt;  // Absent: the field stays.
+  bool adds_reply_to = false;
 };
 
-DisplayName DisplayNameOf(std::string_view value) {
-  DisplayName name;
-  bool is_quoted = false;
-  bool has_brackets = false;
-  size_t comment_begin = 0;
-  for (size_t i = 0, depth = 0; i < value.size(); ++i) {
-    const char c = value[i];
-    if (c == '\\' && (is_quoted || depth > 0)) {
-      ++i;
-    } else if (c == '"' && depth == 0) {
-      is_quoted = !is_quoted;
-    } else if (c == '(' && !is_quoted) {
-      if (depth++ == 0) comment_begin = i;
-    } else if (c == ')' && depth > 0) {
-      if (--depth == 0) name.comment = value.substr(comment_begin, i + 1 - comment_begin);
-    } else if (!is_quoted && depth == 0 && !has_brackets) {
-      has_brackets = c == '<';
-      if (has_brackets) name.phrase = WithoutBlanks(value.substr(0, i));
-      name.needs_quotes |= std::string_view("@:;,[]>)\\").find(c) != std::string_view::npos;
-    }
-  }
-  if (!has_brackets && name.comment.empty() && value.find('@') == std::string_view::npos) {
-    name.phrase = WithoutBlanks(value);
-    name.needs_quotes |= is_quoted || value.find('(') != std::string_view::npos;
-  }
-  return name;
-}
-
-std::string WithDisplayName(const DisplayName& name, std::string_view address) {
-  if (name.phrase.empty()) {
-    return name.comment.empty() ? std::string(address) : format("{} {}", address, name.comment);
-  }
-  if (!name.needs_quotes) return format("{} <{}>", name.phrase, address);
-  std::string plain(name.phrase);
-  std::erase_if(plain, [](char c) { return c == '"' || c == '\\'; });
-  return format("\"{}\" <{}>", plain, address);
-}
-
-// The field's new value; nullopt if it stays.
-std::optional<std::string> RewrittenValue(std::string_view value, std::string address) {
-  const std::vector<std::string> old = FromAddresses(format("From:{}", value));
+// Replaces the whole value with one mailbox, which is made from `old`.
+RewrittenField AsOneMailbox(std::string_view value, ListedAddress old, const AddressRewrite& to) {
+  const std::vector<std::string> shown = FromAddresses(format("From:{}", value));
+  std::string address = to.address;
   if (address.starts_with('@')) {
-    if (!old.empty()) address.insert(0, old.back().substr(0, old.back().rfind('@')));
-    PathRules rules;
-    rules.allow_utf8 = true;
-    if (!ParseMailbox(address, rules).path) return std::nullopt;
+    // An invalid address, such as root@(none), may still have a local part.
+    const std::string& source = old.address.empty() && !shown.empty() ? shown.back() : old.address;
+    address.insert(0, source.substr(0, source.rfind('@')));
+    if (PathOfMailbox(address).is_null()) return {};
   }
-  if (old.size() == 1 && EqualsIgnoreCase(old.front(), address)) return std::nullopt;
-  return WithDisplayName(DisplayNameOf(value), address);
+  const bool is_same = shown.size() == 1 && EqualsIgnoreCase(shown.front(), address);
+  if (is_same && (!to.name || PlainName(*to.name) == PlainName(old.name))) return {};
+  if (to.name) {
+    old.name = *to.name;
+    old.comment = {};
+  } else if (old.comment.empty() && value.find_first_of("<@") == std::string_view::npos) {
+    old.name = value;
+  }
+  return {WriteMailbox({address, true, {}, old.name, old.comment}), to.adds_reply_to && !is_same};
+}
+
+RewrittenField RewriteAddresses(const AddressField& field, std::string_view value,
+                                const HeaderEdits& edits, std::vector<MatchedAddress>* matched) {
+  const bool is_from = &field == &kFromField;
+  const bool is_replaced = !edits.from.empty() && (is_from || &field == &kSenderField);
+  if (!is_replaced && !edits.rewrite_of) return {};
+  bool matches = false;
+  const auto find = [&](const Path& path) {
+    const AddressRewrite* const to = edits.Find(field, path);
+    matches |= to != nullptr;
+    if (to != nullptr && matched != nullptr) matched->push_back({&field, path.mailbox(), to});
+    return to;
+  };
+  AddressList list = ReadAddressList(value, field.role);
+  RewrittenField result;
+  bool has_address = false;
+  bool changes = false;
+  for (ListedAddress& one : list.addresses) {
+    if (!QualifyAddress(edits.bare_name_domain, &one)) continue;
+    has_address = true;
+    const Path path = PathOfMailbox(one.address);
+    const AddressRewrite* const to = path.is_null() ? nullptr : find(path);
+    if (to == nullptr) continue;
+    if (is_from && to->name) return AsOneMailbox(value, one, *to);
+    std::string address =
+        to->address.starts_with('@') ? path.local_part + to->address : to->address;
+    changes |= address != one.address || !list.is_well_formed;
+    result.adds_reply_to |= to->adds_reply_to && !EqualsIgnoreCase(address, one.address);
+    one.address = std::move(address);
+  }
+  if (changes) result.value = WriteAddressList(value, list);
+  if (matches) return result;
+  const ListedAddress& first = list.addresses.empty() ? list.unaddressed : list.addresses.front();
+  if (const AddressRewrite* const to = is_from && !has_address ? find(Path()) : nullptr)
+    return AsOneMailbox(value, first, *to);
+  if (is_replaced) return AsOneMailbox(value, first, {"", edits.from, std::nullopt, true});
+  return {};
+}
+
+// Empty if a part of the old From cannot be read, or none of its addresses has a domain.
+std::string ReplyToOf(std::string_view from) {
+  const AddressList list = ReadAddressList(from, AddressRole::kSender);
+  return list.odd.empty() && !list.addresses.empty() ? WriteAddressList(from, list) : "";
+}
+
+// Longer addresses must not make a line too long.
+std::string FoldedAddressField(std::string_view name, std::string_view value) {
+  std::string field;
+  AppendFitted(ToLowerAscii(name), format("{}: {}\r\n", name, value), /*ascii_only=*/false, field);
+  return field;
 }
 
 // The relay has yet to act on these fields, so a wider pattern spares them.
@@ -85,6 +113,65 @@ bool RemovesField(const HeaderEdits& edits, std::string_view name) {
   });
 }
 
+struct EditedField : HeaderField {
+  std::string_view whole;
+  std::optional<std::string> replacement = std::nullopt;  // Whole fields, or none.
+
+  bool Is(std::string_view other) const { return EqualsIgnoreCase(name, other); }
+};
+
+// Returns the names of the fields that change, in lower case.
+std::set<std::string> RemoveAndRewrite(const HeaderEdits& edits, std::vector<EditedField>& fields,
+                                       std::vector<MatchedAddress>* matched) {
+  std::set<std::string> changed;
+  bool needs_reply_to =
+      edits.sets_reply_to && !RemovesField(edits, "Reply-To") &&
+      std::ranges::none_of(fields, [](const EditedField& one) { return one.Is("Reply-To"); });
+  for (EditedField& field : fields) {
+    if (RemovesField(edits, field.name) && !IsHoldfastReceivedField(field.whole)) {
+      field.replacement.emplace();
+    } else if (const AddressField* const known = FindAddressField(field.name)) {
+      const std::string_view old = WithoutBlanks(field.text);
+      const RewrittenField rewritten = RewriteAddresses(*known, old, edits, matched);
+      if (!rewritten.value) continue;
+      field.replacement = FoldedAddressField(field.name, *rewritten.value);
+      const bool is_kept = known == &kFromField && rewritten.adds_reply_to && needs_reply_to;
+      if (const std::string reply_to = is_kept ? ReplyToOf(old) : ""; !reply_to.empty()) {
+        *field.replacement += FoldedAddressField("Reply-To", reply_to);
+        changed.insert("reply-to");
+        needs_reply_to = false;
+      }
+    }
+    if (field.replacement) changed.insert(ToLowerAscii(field.name));
+  }
+  return changed;
+}
+
+void RemoveBrokenSignatures(const std::set<std::string>& changed,
+                            std::vector<EditedField>& fields) {
+  const auto is_changed = [&changed](const std::string& name) { return changed.contains(name); };
+  for (EditedField& field : fields) {
+    if (field.Is("DKIM-Signature") && std::ranges::any_of(NamesSignedBy(field), is_changed))
+      field.replacement.emplace();
+  }
+}
+
+void QualifyUnsignedFields(std::string_view domain, std::vector<EditedField>& fields) {
+  std::optional<std::set<std::string>> signed_names;
+  for (EditedField& field : fields) {
+    const auto value = field.replacement ? std::nullopt : QualifiedValue(field, domain);
+    if (!value) continue;
+    if (!signed_names) {
+      signed_names.emplace();
+      for (const EditedField& one : fields) {
+        if (!one.replacement) signed_names->merge(NamesSignedBy(one));
+      }
+    }
+    if (!signed_names->contains(ToLowerAscii(field.name)))
+      field.replacement = FoldedAddressField(field.name, *value);
+  }
+}
+
 }  // namespace
 
 bool MatchesFieldName(std::string_view pattern, std::string_view name) {
@@ -93,38 +180,25 @@ bool MatchesFieldName(std::string_view pattern, std::string_view name) {
   return EqualsIgnoreCase(pattern, name.substr(0, pattern.size()));
 }
 
-std::string EditHeader(std::string_view header, const HeaderEdits& edits) {
-  struct Field : HeaderField {
-    std::string_view whole;
-    std::optional<std::string> rewritten = std::nullopt;
-    bool Is(std::string_view other) const { return EqualsIgnoreCase(name, other); }
-  };
+std::string EditHeader(std::string_view header, const HeaderEdits& edits,
+                       std::vector<MatchedAddress>* matched) {
   std::string edited;
   edited.reserve(header.size() + 256);
-  std::vector<Field> fields;
-  bool changes_from = false;
-  bool needs_reply_to = edits.sets_reply_to && !RemovesField(edits, "Reply-To");
+  std::vector<EditedField> fields;
+  fields.reserve(12);
   for (std::string_view rest = header; const std::optional<HeaderField> next = TakeField(rest);) {
-    Field& field = fields.emplace_back(Field{*next, header.substr(0, header.size() - rest.size())});
+    fields.push_back({*next, header.substr(0, header.size() - rest.size())});
     header = rest;
-    needs_reply_to &= !field.Is("Reply-To");
-    if (edits.from.empty() || (!field.Is("From") && !field.Is("Sender"))) continue;
-    field.rewritten = RewrittenValue(field.text, edits.from);
-    changes_from |= field.rewritten && field.Is("From");
   }
-  for (const std::string& field : edits.added) edited.append(field).append("\r\n");
-  for (const Field& field : fields) {
-    if (RemovesField(edits, field.name) && !IsHoldfastReceivedField(field.whole)) continue;
-    if (changes_from && field.Is("DKIM-Signature")) continue;
-    if (!field.rewritten) {
-      edited += field.whole;
-      continue;
-    }
-    edited += format("{}: {}\r\n", field.name, *field.rewritten);
-    const bool has_address = field.text.find('@') != std::string_view::npos;
-    if (field.Is("From") && has_address && std::exchange(needs_reply_to, false))
-      edited += format("Reply-To: {}\r\n", WithoutBlanks(field.text));
+  std::set<std::string> changed = RemoveAndRewrite(edits, fields, matched);
+  for (const std::string& field : edits.added) {
+    edited.append(field).append("\r\n");
+    changed.insert(ToLowerAscii(field.substr(0, field.find(':'))));
   }
+  if (!changed.empty()) RemoveBrokenSignatures(changed, fields);
+  QualifyUnsignedFields(edits.bare_name_domain, fields);
+  for (const EditedField& field : fields)
+    edited += field.replacement ? std::string_view(*field.replacement) : field.whole;
   edited += header;
   return edited;
 }

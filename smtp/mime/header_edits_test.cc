@@ -39,6 +39,64 @@ TEST(HeaderEditsTest, TheOldFromBecomesReplyToAndItsSignatureGoes) {
             "DKIM-Signature: x\r\nFrom: a@new\r\n");
 }
 
+// Maps the domain "lan" in all fields.
+HeaderEdits EditsForLan(AddressRewrite to = {"rule", "@corp"}) {
+  return {.rewrite_of =
+              [rewrite = std::move(to)](const AddressField&, const Path& address) {
+                return address.domain_key == "lan" ? &rewrite : nullptr;
+              },
+          .bare_name_domain = "host"};
+}
+
+TEST(HeaderEditsTest, ReplyToIsWellFormedOrAbsent) {
+  const std::pair<const char*, const char*> fields[] = {
+      {"p@lan <p@lan>", "\"p@lan\" <p@new>\r\nReply-To: \"p@lan\" <p@lan>"},
+      {"Berg, Bo <b@lan>", "\"Berg, Bo\" <b@new>\r\nReply-To: \"Berg, Bo\" <b@lan>"},
+      {"UPS: low <u@lan", "\"UPS: low\" <u@new>\r\nReply-To: \"UPS: low\" <u@lan>"},
+      {"Scanner <scan@>", "Scanner <scan@new>"},
+      {"\"(Cron Daemon)\" <backup>", "\"(Cron Daemon)\" <backup@new>"},
+      {"Anacron <root>", "Anacron <root@new>"}};
+  for (const auto& [before, after] : fields) {
+    EXPECT_EQ(EditHeader(format("From: {}\r\n", before), {.from = "@new", .bare_name_domain = "h"}),
+              format("From: {}\r\n", after));
+  }
+}
+
+TEST(HeaderEditsTest, OnlyMatchingAddressesChange) {
+  EXPECT_EQ(EditHeader("From:a@far\r\nto: G: \"a@lan\" <a@LAN>,\r\n\tb@far (b);, root\r\n"
+                       "Cc: a@lan; b@far\r\nSubject: a@lan\r\n",
+                       EditsForLan()),
+            "From:a@far\r\nto: G: \"a@lan\" <a@corp>,\r\n\tb@far (b);, root@host\r\n"
+            "Cc: a@corp,\r\n b@far\r\nSubject: a@lan\r\n");
+  EXPECT_EQ(
+      EditHeader("From: A <a@lan>\r\nTo: B <b@lan>\r\n", EditsForLan({"", "n@corp", "N", true})),
+      "From: N <n@corp>\r\nReply-To: A <a@lan>\r\nTo: B <n@corp>\r\n");
+}
+
+TEST(HeaderEditsTest, TheRepairLeavesSignedAndUnreadableFieldsAlone) {
+  const std::string kept =
+      "DKIM-Signature: bh=cc; h = From :\r\n TO\r\nFrom: root\r\nTo: root\r\n"
+      "Sender: Berg, Bo <b@far>\r\nReply-To: \"x@bank\"\r\nBcc: root, a@\r\nResent-To: Müller\r\n";
+  EXPECT_EQ(EditHeader(kept + "Cc: root (Cron)\r\n", EditsForLan()),
+            kept + "Cc: root@host (Cron)\r\n");
+}
+
+TEST(HeaderEditsTest, OnlyASignatureThatCoversAChangeIsRemoved) {
+  const std::string narrow = "DKIM-Signature: h=from\r\n";
+  const std::string both = narrow + "DKIM-Signature: h=from:to:cc:x-a\r\n";
+  EXPECT_EQ(EditHeader(both + "X-A: 1\r\n", {.removed = {"x-a"}}), narrow);
+  EXPECT_EQ(EditHeader(both, {.removed = {"x-a"}}), both);
+  EXPECT_EQ(EditHeader(both, {.added = {"X-A: 1"}}), "X-A: 1\r\n" + narrow);
+  EXPECT_EQ(EditHeader(both + "To: a@lan\r\nCc: b\r\n", EditsForLan()),
+            narrow + "To: a@corp\r\nCc: b@host\r\n");
+}
+
+TEST(HeaderEditsTest, ALineThatGrowsTooLongIsFolded) {
+  std::string field = "To: a";
+  while (field.size() < 900) field += ",a";
+  EXPECT_LE(EditHeader(field + "\r\n", EditsForLan()).find('\r'), 998U);
+}
+
 TEST(HeaderEditsTest, OurOwnReceivedFieldsStaySoThatALoopEnds) {
   TraceFacts facts;
   facts.queue_id = "06HCTSBV3401RBWT";
@@ -54,9 +112,9 @@ TEST(HeaderEditsTest, AWidePatternSparesControlFields) {
             "X-Holdfast-Stream: bulk\r\nX-SMTPAPI: {}\r\n");
 }
 
-TEST(HeaderEditsTest, AnyFromHasOnlyTheNewAddressAfterwards) {
-  constexpr const char* kParts[] = {"a", "@", "<", ">", "\"", "\\",
-                                    "(", ")", ",", ":", ";",  "\r\n x"};
+TEST(HeaderEditsTest, AnyFieldIsWellFormedAfterwardsAndFromHasOnlyTheNewAddress) {
+  constexpr const char* kParts[] = {"a", "@", "<", ">", "\"", "\\",    "(",       ")",
+                                    ",", ":", ";", ".", " ",  "a@lan", "<a@lan>", "\r\n x"};
   std::seed_seq seed{1};
   std::mt19937 random(seed);
   for (int i = 0; i < 20'000; ++i) {
@@ -66,6 +124,11 @@ TEST(HeaderEditsTest, AnyFromHasOnlyTheNewAddressAfterwards) {
     const std::string edited = EditHeader(format("From: {}\r\nTo: t\r\n", value), {"n@new"});
     ASSERT_EQ(FromAddresses(edited), std::vector<std::string>{"n@new"}) << edited;
     ASSERT_TRUE(edited.ends_with("\r\nTo: t\r\n")) << edited;
+    const std::string cc = format("Cc: {}\r\n", value);
+    const std::string mapped = EditHeader(cc, EditsForLan());
+    const std::string written = mapped == cc ? edited : edited + mapped;
+    for (std::string_view rest = written; const auto field = TakeField(rest);)
+      ASSERT_TRUE(ReadAddressList(field->text).is_well_formed) << value << " became " << written;
   }
 }
 

@@ -130,6 +130,7 @@ struct FinalFacts {
   std::string subject;       // Printable(); only if MailDecision::keep_subject.
   std::string verdict;       // What the filters said of the content; empty: none was asked.
   std::optional<FilterOutcome> filtered;  // Set by a filter, never by the session.
+  std::vector<std::string> header_rules;  // The rules that matched an address in the header.
 };
 
 }  // namespace holdfast::smtp

@@ -128,6 +128,9 @@ MailDecision RelayRules::OnMail(const ClientFacts& client, const MailCommand& co
   MailDecision decision;
   decision.trusted = IsTrusted(client);
   decision.add_missing_fields = decision.trusted;
+  if (decision.trusted)
+    decision.header.bare_name_domain =
+        IsAscii(mail_domain_) ? mail_domain_ : ConfiguredKey(mail_domain_);
   if (!decision.trusted && !client.roles.mx) {
     decision.refusal = Reply(530, {5, 7, 0}, RefusalReason::kNotAllowed, "Authentication required");
   }

@@ -156,8 +156,11 @@ void SessionCore::SettleHeaders() {
   if (transaction_->decision.add_missing_fields) {
     MissingFieldFacts facts;
     const MailCommand& mail = transaction_->mail;
-    facts.sender =
-        transaction_->decision.header.from.empty() ? mail.reverse_path : mail.original_path();
+    const HeaderEdits& edits = transaction_->decision.header;
+    const bool is_rewritten_later =
+        !headers_.has_from() &&
+        (!edits.from.empty() || edits.Find(kFromField, mail.original_path()) != nullptr);
+    facts.sender = is_rewritten_later ? mail.original_path() : mail.reverse_path;
     facts.host = options_.hostname;
     facts.queue_id = queue_id_;
     facts.received = std::max(envelope_->received, envelope_->release_at.value_or(absl::Time()));
@@ -183,7 +186,18 @@ void SessionCore::SettleHeaders() {
 bool SessionCore::InspectHeader(size_t bytes) {
   if (const HeaderEdits& edits = transaction_->decision.header; !edits.empty()) {
     const size_t begin = final_.trace_header_bytes;
-    const std::string edited = EditHeader(std::string_view(gathered_).substr(begin, bytes), edits);
+    std::vector<MatchedAddress> matched;
+    const std::string edited =
+        EditHeader(std::string_view(gathered_).substr(begin, bytes), edits, &matched);
+    if (edited.size() > std::max<size_t>(bytes, options_.limits.header_bytes_max)) {
+      sink_refusal_ = Reply(552, {5, 3, 4}, RefusalReason::kTooLarge,
+                            "Message header section is too large after rewriting");
+      return true;
+    }
+    for (const MatchedAddress& one : matched) {
+      if (std::ranges::count(final_.header_rules, one.rewrite->rule) == 0)
+        final_.header_rules.push_back(one.rewrite->rule);
+    }
     gathered_.replace(begin, std::exchange(bytes, edited.size()), edited);
   }
   const std::string_view content = std::string_view(gathered_).substr(final_.trace_header_bytes);

@@ -29,6 +29,22 @@ std::string EffectsOf(const MailRule& rule, bool* is_first, bool* is_first_redir
   return format("{} (line {}) {}", rule.name, rule.line, fmt::join(effects, "; "));
 }
 
+// What a rule with rewrite_in does if From and To have the envelope's addresses; empty for nothing.
+std::string AddressEffectsOf(const MailRule& rule, const MessageActions& message,
+                             const smtp::Path& sender, const smtp::Path& recipient) {
+  const smtp::AddressRewrite& to = *rule.each_address;
+  std::vector<std::string_view> places;
+  if (std::ranges::count(message.rules, &rule) > 0) places.emplace_back("MAIL FROM");
+  for (const std::string_view name : {"From", "Sender", "Reply-To", "To", "Cc"}) {
+    const smtp::AddressField& field = *smtp::FindAddressField(name);
+    const smtp::Path& address = field.role == smtp::AddressRole::kSender ? sender : recipient;
+    if (message.header.Find(field, address) == &to) places.push_back(name);
+  }
+  if (places.empty()) return "";
+  return format("{} (line {}) rewrites the address in {} to {}", rule.name, rule.line,
+                fmt::join(places, ", "), to.address);
+}
+
 }  // namespace
 
 RuleExplanation ExplainRules(const PolicySettings& policy, const RuleClient& client,
@@ -36,7 +52,8 @@ RuleExplanation ExplainRules(const PolicySettings& policy, const RuleClient& cli
                              const smtp::Path& recipient) {
   RuleExplanation result{{}, false, recipient, sender};
   if (policy.rules == nullptr) return result;
-  const MatchingRules rules(policy, client, MailboxPath(sender.value_or("any@sender.invalid")));
+  const smtp::Path from = MailboxPath(sender.value_or("any@sender.invalid"));
+  const MatchingRules rules(policy, client, from);
   const RecipientActions to = rules.ForRecipient(recipient);
   const MessageActions message = to.rejection ? MessageActions() : rules.ForMessage();
   result.is_rejected = to.rejection.has_value();
@@ -47,6 +64,11 @@ RuleExplanation ExplainRules(const PolicySettings& policy, const RuleClient& cli
   bool is_first = true;
   bool is_first_redirect = true;
   for (const MailRule& rule : policy.rules->all) {
+    std::string effects = rule.each_address ? AddressEffectsOf(rule, message, from, recipient) : "";
+    if (!effects.empty()) {
+      result.lines.push_back(std::move(effects));
+      continue;
+    }
     if (std::ranges::count(to.rules, &rule) + std::ranges::count(message.rules, &rule) > 0) {
       result.lines.push_back(EffectsOf(rule, &is_first, &is_first_redirect));
       continue;

@@ -23,7 +23,8 @@ std::optional<smtp::Reply> LimitRefusal(const HostedHooks& hooks, const PolicySn
                                         const std::vector<smtp::Path>& targets) {
   std::optional<smtp::Reply> refusal;
   for (const smtp::Path& target : targets) {
-    const PrimaryLimits limits = SessionLimitsOf(hooks, policy.Hosted(target.domain_key));
+    const PrimaryLimits limits = SessionLimitsOf(
+        hooks, policy.PrimaryFor(target.local_part, target.domain_key, query.sender));
     refusal = limits.Refusal(query.declared_bytes,
                              query.utf8_sender || !smtp::IsAscii(target.local_part));
     if (!refusal) break;
@@ -73,7 +74,7 @@ class HostedRecipientCheck final : public smtp::SessionCheck {
       recipients_.Decide({question.rcpt.recipient, question.trusted, false,
                           question.mail.parameters.size_bytes.value_or(0),
                           !smtp::IsAscii(question.mail.reverse_path.local_part),
-                          question.mail.reverse_path.is_null()},
+                          question.mail.reverse_path.mailbox()},
                          std::move(done));
     };
     RecipientDecision decision = co_await AwaitCallback<RecipientDecision>(start);
@@ -90,7 +91,8 @@ class HostedRecipientCheck final : public smtp::SessionCheck {
     const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
     uint64_t largest = 0;
     for (const smtp::EnvelopeRecipient& one : envelope->recipients) {
-      const PrimaryLimits limits = SessionLimitsOf(parts.hooks, policy->Hosted(one.destination));
+      const PrimaryLimits limits = SessionLimitsOf(
+          parts.hooks, policy->PrimaryFor(one.local_part, one.destination, envelope->reverse_path));
       if (limits.message_bytes_max == 0) return next;
       largest = std::max(largest, limits.message_bytes_max);
     }
@@ -155,6 +157,12 @@ bool IsSignedReturnPath(const smtp::Path& address, const PolicySnapshot& policy,
   return !found.ok() || !found->unlisted;
 }
 
+const char* AcceptedBy(const Resolution& found) {
+  if (found.aliased) return "alias";
+  if (smtp::IsPostmaster(found.targets.front().local_part)) return "postmaster";
+  return found.unlisted ? "hosted domain" : "recipient list";
+}
+
 // Whether `address` still leads to the question that the verifier was asked.
 bool IsStillUnknown(const HostedRecipients::Parts& parts, const smtp::Path& address,
                     const UnknownRecipient& asked) {
@@ -216,7 +224,7 @@ void HostedRecipients::Judge(RecipientQuery query, Done done, bool current) {
   const HostedDomain* const domain = policy->Hosted(first.domain_key);
   const bool unknown = found->unlisted && !query.trusted;
   bool asks = unknown && domain->profile->verify == RecipientVerification::kAskPrimary;
-  if (unknown && !asks && found->has_list && (query.null_sender || query.explain)) {
+  if (unknown && !asks && found->has_list && (query.sender == "" || query.explain)) {
     asks = IsSignedReturnPath(first, *policy, parts_.tables.reader());
     if (asks)
       decision.steps.emplace_back(
@@ -237,11 +245,12 @@ void HostedRecipients::Judge(RecipientQuery query, Done done, bool current) {
     decision.decided_by = "quota";
     return done(std::move(decision));
   }
-  decision.decided_by = found->aliased                         ? "alias"
-                        : smtp::IsPostmaster(first.local_part) ? "postmaster"
-                        : found->unlisted                      ? "hosted domain"
-                                                               : "recipient list";
+  decision.decided_by = AcceptedBy(*found);
   if (found->aliased) decision.targets = found->targets;
+  if (asks && policy->PrimaryFor(first.local_part, first.domain_key, query.sender) == nullptr) {
+    decision.steps.emplace_back("It has a route of its own, so the primary is not asked.");
+    asks = false;
+  }
   if (!asks) return done(std::move(decision));
   const UnknownRecipient asked{policy, domain, first, query.explain};
   if (!current && !query.explain) {

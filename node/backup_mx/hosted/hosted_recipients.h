@@ -35,8 +35,8 @@ struct RecipientQuery {
   bool trusted = false;
   bool explain = false;  // See UnknownRecipient::explain.
   uint64_t declared_bytes = 0;
-  bool utf8_sender = false;  // Its local part is not ASCII.
-  bool null_sender = false;
+  bool utf8_sender = false;                          // Its local part is not ASCII.
+  std::optional<std::string> sender = std::nullopt;  // Empty for the null sender.
 };
 
 struct RecipientDecision : RecipientVerdict {

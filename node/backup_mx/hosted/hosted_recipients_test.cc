@@ -79,6 +79,25 @@ TEST_F(HostedRecipientsTest, ANodeThatMayBeBehindNeverRefusesPermanently) {
   }
 }
 
+TEST_F(HostedRecipientsTest, ThePrimaryIsNotAskedAboutMailThatGoesElsewhere) {
+  const auto read = ReadPolicy(R"(recipient_delimiter: "+"
+    routes { destination: "bob@a.example" next_hop: "[192.0.2.9]" }
+    routes { destination: "tickets@a.example" next_hop: "[192.0.2.9]" }
+    routes { destination: "orders@a.example" sender: "@shop.example" next_hop: "[192.0.2.9]" })");
+  ASSERT_TRUE(read.ok());
+  policy_.Publish(std::make_shared<const PolicySnapshot>(2, read.settings, nullptr,
+                                                         policy_.Current()->hosted_domains()));
+  EXPECT_EQ(Rcpt("tickets@a.example"), "550");  // LIST_ONLY.
+  ASSERT_TRUE(Host("a.example", "backup").ok());
+  primary_says_ = smtp::Reply(550, {5, 1, 1}, "Unknown");
+  EXPECT_EQ(Rcpt("Tickets+7@a.example"), "250");
+  EXPECT_TRUE(verified_.empty());
+  EXPECT_EQ(Rcpt("orders@a.example"), "550");
+  EXPECT_EQ(policy_.Current()->PrimaryFor("orders", "a.example", "x@shop.example"), nullptr);
+  EXPECT_EQ(KnownLocalParts(fake_.store.reader(), *policy_.Current(), "a.example", 5),
+            std::vector<std::string>{"alice"});
+}
+
 TEST_F(HostedRecipientsTest, OnlyUnlistedAddressesAreVerified) {
   ASSERT_TRUE(Host("a.example", "backup").ok());
   EXPECT_EQ(Rcpt("alice@a.example"), "250");

@@ -109,8 +109,8 @@ bool IsRoleAddress(std::string_view address) {
   return local == "postmaster" || local == "abuse" || local == "root" || local == "mailer-daemon";
 }
 
-std::vector<std::string> KnownLocalParts(const TableReader& reader, std::string_view domain,
-                                         size_t count) {
+std::vector<std::string> KnownLocalParts(const TableReader& reader, const PolicySnapshot& policy,
+                                         const std::string& domain, size_t count) {
   constexpr size_t kRowsMax = 200;
   std::vector<std::string> found;
   // The second table is that of node/backup_mx/verify.
@@ -119,7 +119,9 @@ std::vector<std::string> KnownLocalParts(const TableReader& reader, std::string_
     if (!page.ok()) continue;
     for (const TableRow& row : page->rows) {
       if (IsRoleAddress(row.key) || !smtp::IsAscii(row.key)) continue;
-      found.push_back(LocalPartOfKey(row.key));
+      const std::string local_part = LocalPartOfKey(row.key);
+      if (policy.PrimaryFor(local_part, domain) == policy.Hosted(domain))
+        found.push_back(local_part);
     }
   }
   if (found.size() <= count) return found;

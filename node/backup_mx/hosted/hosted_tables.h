@@ -55,9 +55,9 @@ absl::StatusOr<bool> IsListedRecipient(const TableReader& reader, std::string_vi
 // Whether a freshly installed server accepts the address, or local part, without any mailbox.
 bool IsRoleAddress(std::string_view address);
 // Up to `count` ASCII local parts that the primary has confirmed or that are listed, for probes.
-// Role addresses and rows that cannot be read are left out.
-std::vector<std::string> KnownLocalParts(const TableReader& reader, std::string_view domain,
-                                         size_t count);
+// Role addresses, addresses with a route of their own and rows that cannot be read are left out.
+std::vector<std::string> KnownLocalParts(const TableReader& reader, const PolicySnapshot& policy,
+                                         const std::string& domain, size_t count);
 
 // Publishes a policy snapshot with the current hosted domains now, and after each change until the
 // result is destroyed. Call it on the apply context, or before that starts.

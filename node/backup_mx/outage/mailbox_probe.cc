@@ -14,7 +14,8 @@ namespace {
 constexpr size_t kOtherDomainsMax = 5;
 constexpr size_t kDomainsSearchedMax = 20;  // For each of those.
 
-void AddOwnMailboxes(const TableReader& reader, const std::string& domain, MailboxProbe* probe) {
+void AddOwnMailboxes(const TableReader& reader, const PolicySnapshot& policy,
+                     const std::string& domain, MailboxProbe* probe) {
   std::vector<ProbedMailbox>& all = probe->mailboxes;
   const auto add = [&all](const std::string& address, bool known) {
     const bool is_new = std::ranges::count(all, address, &ProbedMailbox::address) == 0;
@@ -23,7 +24,7 @@ void AddOwnMailboxes(const TableReader& reader, const std::string& domain, Mailb
   };
   add(probe->question.failed, false);
   add(probe->question.delivered, true);
-  for (const std::string& local : KnownLocalParts(reader, domain, kOwnMailboxesMax)) {
+  for (const std::string& local : KnownLocalParts(reader, policy, domain, kOwnMailboxesMax)) {
     add(format("{}@{}", local, domain), true);
   }
   if (all.size() < 2) add(format("postmaster@{}", domain), false);
@@ -42,12 +43,13 @@ bool MailboxProbe::AcceptsFailedAddress() const {
          mailboxes.front().verdict == ProbedMailbox::Verdict::kAccepted;
 }
 
-MailboxProbe PlanMailboxProbe(const TableReader& reader, const PrimaryDomains& primary,
-                              const PrimaryState& state, const MailboxQuestion& question) {
+MailboxProbe PlanMailboxProbe(const TableReader& reader, const PolicySnapshot& policy,
+                              const PrimaryDomains& primary, const PrimaryState& state,
+                              const MailboxQuestion& question) {
   MailboxProbe probe{question};
   const std::string& own =
       question.domain.empty() ? primary.domains.front()->name : question.domain;
-  AddOwnMailboxes(reader, own, &probe);
+  AddOwnMailboxes(reader, policy, own, &probe);
   std::vector<const HostedDomain*> others = primary.domains;
   std::erase_if(others, [&](const HostedDomain* one) {
     return one->name == own || state.pauses.contains(one->name);
@@ -59,7 +61,7 @@ MailboxProbe PlanMailboxProbe(const TableReader& reader, const PrimaryDomains& p
     const size_t end = std::min(others.size(), first + std::min(stride, kDomainsSearchedMax));
     const size_t count = std::max<size_t>(kOtherDomainsMax / others.size(), 1);
     for (size_t i = first; i < end && probe.mailboxes.size() == before; ++i) {
-      for (const std::string& local : KnownLocalParts(reader, others[i]->name, count)) {
+      for (const std::string& local : KnownLocalParts(reader, policy, others[i]->name, count)) {
         probe.mailboxes.push_back({format("{}@{}", local, others[i]->name), false, true});
       }
     }

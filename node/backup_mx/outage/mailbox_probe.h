@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "node/backup_mx/outage/primary_state.h"
+#include "node/replication/control/policy.h"
 #include "smtp/client/transaction.h"
 
 namespace holdfast::node {
@@ -47,8 +48,9 @@ struct MailboxProbe {
 };
 
 // The addresses to ask for, without verdicts. Leaves out paused domains.
-MailboxProbe PlanMailboxProbe(const TableReader& reader, const PrimaryDomains& primary,
-                              const PrimaryState& state, const MailboxQuestion& question);
+MailboxProbe PlanMailboxProbe(const TableReader& reader, const PolicySnapshot& policy,
+                              const PrimaryDomains& primary, const PrimaryState& state,
+                              const MailboxQuestion& question);
 ProbedMailbox::Verdict JudgeMailbox(const ProbedMailbox& mailbox,
                                     const smtp::RecipientOutcome& outcome);
 

@@ -210,7 +210,8 @@ void OutageCoordinator::Probe(const PrimaryDomains& primary, PrimaryProbeTask ta
 
 void OutageCoordinator::ProbeMailboxes(const PrimaryDomains& primary, const PrimaryState& state,
                                        const MailboxQuestion& question) {
-  const MailboxProbe plan = PlanMailboxProbe(parts_.tables.reader(), primary, state, question);
+  const MailboxProbe plan =
+      PlanMailboxProbe(parts_.tables.reader(), *parts_.policy.Current(), primary, state, question);
   PrimaryProbeTask task;
   // The domain may have been removed or moved since its mail failed.
   const auto found = std::ranges::find(primary.domains, question.domain, &HostedDomain::name);

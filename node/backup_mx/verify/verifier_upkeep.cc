@@ -147,7 +147,8 @@ bool Verifier::StartUpkeepProbe(const Policy& policy, const HostedDomain& domain
                                 VerificationFacts facts, std::vector<LocalPart> due) {
   std::vector<std::string> known;
   if (!due.empty())
-    known = KnownLocalParts(parts_.tables.reader(), domain.name, 2 * kRefreshedPerProbeMax);
+    known =
+        KnownLocalParts(parts_.tables.reader(), *policy, domain.name, 2 * kRefreshedPerProbeMax);
   std::optional<ProbePlan> plan;
   {
     MutexLock lock(mutex_);

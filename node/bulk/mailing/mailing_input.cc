@@ -249,7 +249,7 @@ absl::StatusOr<StoredRecipients> CheckMailingRecipients(const smtp::MessageTempl
                         *excess, i + 1, recipients.size());
     }
     if (stored.ok() && rules.readdress) {
-      if (absl::Status allowed = rules.readdress(recipients[i], &*stored); !allowed.ok())
+      if (absl::Status allowed = rules.readdress(compiled, recipients[i], &*stored); !allowed.ok())
         stored = allowed;
     }
     if (stored.ok() && (rules.keep_duplicates || seen.insert(std::move(key)).second)) {

@@ -52,7 +52,8 @@ struct RecipientRules {
   // Asked before each recipient. If it returns true, the check ends with kUnavailable.
   std::function<bool()> is_late = [] { return false; };
   // Applies the policy's rules and routes to a valid recipient. An error makes it invalid.
-  std::function<absl::Status(const admin::MailingRecipient&, command::MailingRecipient*)>
+  std::function<absl::Status(const smtp::MessageTemplate&, const admin::MailingRecipient&,
+                             command::MailingRecipient*)>
       readdress = nullptr;
 };
 // Returns the valid recipients, and puts the counts and problems into `response`. If the error is

@@ -1,9 +1,26 @@
 #include "node/bulk/mailing/mailing_rules.h"
 
+#include <algorithm>
+
 #include "node/inbound/submit/envelope_codec.h"
 #include "node/replication/env/node_health.h"
 
 namespace holdfast::node {
+namespace {
+
+// Other fields may need one; addresses do not.
+constexpr std::string_view kAnyUnsubscribeUrl = "https://x";
+
+void StoreRewrite(const smtp::MatchedAddress& match, command::AppliedRules* rules) {
+  command::AppliedRules::Rewrite& stored = *rules->add_rewrites();
+  stored.set_field(std::string(match.field->name));
+  stored.set_from(match.address);
+  stored.set_to(match.rewrite->address);
+  if (match.rewrite->name) stored.set_name(*match.rewrite->name);
+  stored.set_adds_reply_to(match.rewrite->adds_reply_to);
+}
+
+}  // namespace
 
 MailingRules::MailingRules(const NodeEnv& env, const std::string& client, const std::string& user,
                            const smtp::Path& from)
@@ -13,19 +30,33 @@ MailingRules::MailingRules(const NodeEnv& env, const std::string& client, const 
       rules_(policy_->settings(), {smtp::IpAddress::Parse(client), user}, from),
       message_(rules_.ForMessage()) {}
 
+smtp::Path MailingRules::from() const {
+  const smtp::AddressRewrite* const rewrite = message_.header.Find(smtp::kFromField, from_);
+  const std::string& to = rewrite == nullptr ? message_.header.from : rewrite->address;
+  return to.empty() ? from_ : MailboxPath(to.starts_with('@') ? from_.local_part + to : to);
+}
+
 void MailingRules::AddTo(command::Envelope* envelope) const {
-  if (message_.rules.empty()) return;
+  const smtp::HeaderEdits& header = message_.header;
+  const smtp::AddressRewrite* const rewrite = header.Find(smtp::kFromField, from_);
+  if (message_.rules.empty() && rewrite == nullptr) return;
   command::AppliedRules& rules = *envelope->mutable_rules();
   for (const MailRule* rule : message_.rules) rules.add_names(rule->name);
-  if (message_.sender) rules.set_original_sender(from_.mailbox());
-  const smtp::HeaderEdits& header = message_.header;
-  if (!header.from.empty()) envelope->set_from_address(from().mailbox());
+  if (rewrite != nullptr) {
+    StoreRewrite({&smtp::kFromField, "", rewrite}, &rules);
+    AddRuleName(rewrite->rule, &rules);
+  }
+  const bool changes_from = rewrite != nullptr || !header.from.empty();
+  if (message_.sender || changes_from) rules.set_original_sender(from_.mailbox());
+  if (changes_from) envelope->set_from_address(from().mailbox());
   rules.set_new_from(header.from);
   rules.mutable_removed_fields()->Assign(header.removed.begin(), header.removed.end());
   rules.mutable_added_fields()->Assign(header.added.begin(), header.added.end());
 }
 
-absl::Status MailingRules::ApplyTo(command::MailingRecipient* recipient) const {
+absl::Status MailingRules::ApplyTo(const smtp::MessageTemplate& compiled,
+
+                                   command::MailingRecipient* recipient) const {
   if (policy_->routes_by_address())
     recipient->set_destination(
         policy_->DestinationOf(recipient->address(), recipient->destination()));
@@ -33,8 +64,23 @@ absl::Status MailingRules::ApplyTo(command::MailingRecipient* recipient) const {
   const smtp::Path original = MailboxPath(recipient->address());
   const RecipientActions actions = rules_.ForRecipient(original);
   if (actions.rejection) return absl::InvalidArgumentError(*actions.rejection);
-  if (actions.rules.empty()) return absl::OkStatus();
+  std::vector<smtp::MatchedAddress> matched;
+  if (message_.header.rewrite_of) {
+    HOLDFAST_ASSIGN_OR_RETURN(
+        const std::string fields,
+        compiled.RenderFields({recipient->address(), recipient->variables(), kAnyUnsubscribeUrl}));
+    smtp::EditHeader(fields, message_.header, &matched);
+    // From was decided, and checked against the permitted senders, for the whole mailing.
+    std::erase_if(matched, [](const auto& one) { return one.field == &smtp::kFromField; });
+  }
+  if (actions.rules.empty() && matched.empty()) return absl::OkStatus();
   command::AppliedRules& rules = *recipient->mutable_rules();
+  for (const smtp::MatchedAddress& one : matched) {
+    StoreRewrite(one, &rules);
+    if (one.rewrite != message_.header.Find(smtp::kFromField, from_) &&
+        std::ranges::count(message_.rules, one.rewrite->rule, &MailRule::name) == 0)
+      AddRuleName(one.rewrite->rule, &rules);
+  }
   for (const MailRule* rule : actions.rules) rules.add_names(rule->name);
   const auto add = [&](const smtp::Path& to, bool is_copy) {
     AddRecipient(*policy_, accounts_.Resolve(*policy_, to), is_copy,

@@ -12,6 +12,7 @@
 #include "node/replication/control/policy.h"
 #include "node/replication/env/node_env.h"
 #include "proto/command.pb.h"
+#include "smtp/compose/message_template.h"
 
 namespace holdfast::node {
 
@@ -25,12 +26,13 @@ class MailingRules {
 
   // The addresses in MAIL FROM and in From.
   const smtp::Path& sender() const { return message_.sender ? *message_.sender : from_; }
-  const smtp::Path& from() const { return message_.header.from.empty() ? from_ : sender(); }
+  smtp::Path from() const;
   const smtp::HeaderEdits& header_edits() const { return message_.header; }
   const MatchingRules& matching() const { return rules_; }
   void AddTo(command::Envelope* envelope) const;
   // kInvalidArgument: a rule rejects it.
-  absl::Status ApplyTo(command::MailingRecipient* recipient) const;
+  absl::Status ApplyTo(const smtp::MessageTemplate& compiled,
+                       command::MailingRecipient* recipient) const;
 
  private:
   const std::shared_ptr<const PolicySnapshot> policy_;

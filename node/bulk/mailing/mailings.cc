@@ -108,9 +108,9 @@ class MailingWrite {
             keep_duplicates,
             owner_.message_bytes_max,
             [this] { return parts_.clock.Now() > caller_.deadline; },
-            [this](const admin::MailingRecipient& given, command::MailingRecipient* one) {
+            [this](const auto& compiled, const auto& given, command::MailingRecipient* one) {
               *one->mutable_providers() = definition_.providers();
-              HOLDFAST_RETURN_IF_ERROR(owner_.rules->ApplyTo(one));
+              HOLDFAST_RETURN_IF_ERROR(owner_.rules->ApplyTo(compiled, one));
               return BindToProviders(parts_, *owner_.rules, given.headers(),
                                      one->mutable_providers());
             }};

@@ -61,13 +61,17 @@ smtp::Reply RefusalOf(const absl::Status& status, const std::string& hostname) {
   return smtp::Reply(451, {4, 3, 2}, smtp::RefusalReason::kNotReady, Message(status));
 }
 
+RuleClient RuleClientOf(const smtp::ClientFacts& client) {
+  return {.address = client.address, .user = client.auth_user, .listener = client.listener.address};
+}
+
 void ApplyMessageRules(const PolicySettings& policy, const smtp::ClientFacts& client,
                        const smtp::Path& sender, smtp::MailDecision* decision) {
   if (policy.rules == nullptr || !decision->trusted) return;
-  MessageActions actions =
-      MatchingRules(policy, {client.address, client.auth_user}, sender).ForMessage();
+  MessageActions actions = MatchingRules(policy, RuleClientOf(client), sender).ForMessage();
   decision->rules = NamesOf(actions.rules);
   decision->sender = std::move(actions.sender);
+  actions.header.bare_name_domain = std::move(decision->header.bare_name_domain);
   decision->header = std::move(actions.header);
   decision->hides_client = actions.hides_client;
 }
@@ -213,8 +217,7 @@ void Admission::Readdress(const Rules& rules, const smtp::ClientFacts& client,
     decision->redirect = accounts.Resolve(policy, recipient);
   if (policy.settings().rules == nullptr) return;
   const RecipientActions actions =
-      MatchingRules(policy.settings(), {client.address, client.auth_user}, sender)
-          .ForRecipient(recipient);
+      MatchingRules(policy.settings(), RuleClientOf(client), sender).ForRecipient(recipient);
   if (actions.rejection && decision->redirect) return;  // The postmaster: RFC 5321 4.5.1.
   if (actions.rejection)
     decision->refusal =

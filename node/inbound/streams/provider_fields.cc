@@ -1,7 +1,5 @@
 #include "node/inbound/streams/provider_fields.h"
 
-#include <absl/strings/str_split.h>
-
 #include <algorithm>
 #include <map>
 #include <set>
@@ -12,6 +10,7 @@
 #include "node/config/mail_rules.h"
 #include "node/inbound/api/message_submitter.h"
 #include "node/inbound/streams/stream_fields.h"
+#include "smtp/mime/address_fields.h"
 #include "smtp/mime/header_fields.h"
 #include "smtp/mime/trace_header.h"
 #include "smtp/protocol/reply.h"
@@ -51,7 +50,6 @@ struct ScannedHeader {
     size_t end;
   };
   std::vector<Control> controls;
-  std::vector<std::string_view> signatures;
   std::string_view listmonk_campaign;
   bool is_forwarded = false;
 };
@@ -67,25 +65,11 @@ ScannedHeader ScanForControls(std::string_view content) {
     }
     if (const std::optional<MailProvider> provider = ProviderOfField(field->name)) {
       header.controls.push_back({*provider, *field, begin, content.size() - rest.size()});
-    } else if (smtp::EqualsIgnoreCase(field->name, "DKIM-Signature") ||
-               smtp::EqualsIgnoreCase(field->name, "ARC-Message-Signature")) {
-      header.signatures.push_back(field->text);
     } else if (smtp::EqualsIgnoreCase(field->name, "X-Listmonk-Campaign")) {
       header.listmonk_campaign = Trimmed(field->text);
     }
   }
   return header;
-}
-
-// In lower case. Among them are the names in h=; no other word looks like a control field.
-std::set<std::string> WordsOfSignatures(const std::vector<std::string_view>& signatures) {
-  std::set<std::string> words;
-  for (const std::string_view signature : signatures) {
-    for (const auto word : absl::StrSplit(ToAbsl(signature), absl::ByAnyChar(":;="))) {
-      words.insert(smtp::ToLowerAscii(Trimmed(FromAbsl(word))));
-    }
-  }
-  return words;
 }
 
 std::string RoutedAs(const smtp::EnvelopeRecipient& one, const PolicySnapshot& policy) {
@@ -104,8 +88,11 @@ size_t RecipientsRoutedTo(MailProvider provider, const smtp::Envelope& envelope,
 absl::Status CheckRecipientFields(const ScannedHeader& header, const smtp::Envelope& envelope,
                                   const PolicySnapshot& policy) {
   const std::string& original = envelope.rules.original_sender;
-  const MatchingRules rules(policy.settings(), {envelope.client.address, envelope.client.auth_user},
-                            MailboxPath(original.empty() ? envelope.reverse_path : original));
+  const smtp::ClientFacts& client = envelope.client;
+  const MatchingRules rules(
+      policy.settings(),
+      {.address = client.address, .user = client.auth_user, .listener = client.listener.address},
+      MailboxPath(original.empty() ? envelope.reverse_path : original));
   if (rules.FirstRestriction() == nullptr) return absl::OkStatus();
   std::set<const RouteSettings*> routes;
   for (const smtp::EnvelopeRecipient& one : envelope.recipients) {
@@ -166,7 +153,10 @@ absl::StatusOr<ProviderFields> TakeProviderFields(std::string_view content,
   if (header.is_forwarded) return fields;
   fields.listmonk_campaign = smtp::Printable(header.listmonk_campaign, kCampaignBytesMax);
   if (header.controls.empty()) return fields;
-  const std::set<std::string> signed_names = WordsOfSignatures(header.signatures);
+  std::set<std::string> signed_names;
+  for (std::string_view rest = content; StartsWithField(rest);) {
+    if (const auto field = smtp::TakeField(rest)) signed_names.merge(smtp::NamesSignedBy(*field));
+  }
   std::map<MailProvider, size_t> routed;
   size_t copied = 0;
   size_t read = 0;

@@ -72,6 +72,7 @@ void EncodeOrigin(const smtp::Envelope& envelope, const smtp::FinalFacts& facts,
   out->set_from_address(facts.from_address);
   out->set_subject(facts.subject);
   out->set_verdict(facts.verdict);
+  for (const std::string& name : facts.header_rules) AddRuleName(name, out->mutable_rules());
 }
 
 void AddRecipient(const PolicySnapshot& policy, const smtp::Path& address, bool is_copy,
@@ -87,6 +88,13 @@ void AddRecipient(const PolicySnapshot& policy, const smtp::Path& address, bool 
   if (is_copy) added.set_notify(command::NOTIFY_NEVER);
 }
 
+void AddRuleName(const std::string& name, command::AppliedRules* rules) {
+  for (const std::string& one : rules->names()) {
+    if (one == name) return;
+  }
+  rules->add_names(name);
+}
+
 void EncodeRules(const smtp::RuleEffects& effects, const PolicySnapshot& policy,
                  command::Envelope* out) {
   if (policy.routes_by_address()) {
@@ -95,7 +103,7 @@ void EncodeRules(const smtp::RuleEffects& effects, const PolicySnapshot& policy,
   }
   if (effects.names.empty()) return;
   command::AppliedRules& rules = *out->mutable_rules();
-  rules.mutable_names()->Assign(effects.names.begin(), effects.names.end());
+  for (const std::string& name : effects.names) AddRuleName(name, &rules);
   rules.set_original_sender(effects.original_sender);
   for (const auto& [from, to] : effects.redirects) {
     command::AppliedRules::Redirect& redirect = *rules.add_redirects();

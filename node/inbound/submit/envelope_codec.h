@@ -29,6 +29,8 @@ smtp::TransactionRecipient RecipientOf(const command::Recipient& recipient);
 // Appends `address` unless it is there already. Its destination follows the policy's routes.
 void AddRecipient(const PolicySnapshot& policy, const smtp::Path& address, bool is_copy,
                   google::protobuf::RepeatedPtrField<command::Recipient>* recipients);
+// Unless it is there already.
+void AddRuleName(const std::string& name, command::AppliedRules* rules);
 // Adds the archive copies and the record of the rules, and applies the routes of single addresses.
 void EncodeRules(const smtp::RuleEffects& effects, const PolicySnapshot& policy,
                  command::Envelope* out);

@@ -1,5 +1,7 @@
 #include "node/inbound/submit/session_log.h"
 
+#include <algorithm>
+
 #include "base/log.h"
 #include "base/text.h"
 #include "node/common/events.h"
@@ -134,6 +136,10 @@ void SessionLog::OnAccepted(const smtp::Envelope& envelope, const smtp::FinalFac
   event.listener = envelope.client.listener.ToString();
   for (const std::string& name : envelope.rules.names)
     event.rules.append(event.rules.empty() ? "" : ",").append(name);
+  for (const std::string& name : facts.header_rules) {
+    if (std::ranges::count(envelope.rules.names, name) == 0)
+      event.rules.append(event.rules.empty() ? "" : ",").append(name);
+  }
   event.original_from = envelope.rules.original_sender;
   LogMailEvent(event);
 }

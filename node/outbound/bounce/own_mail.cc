@@ -14,8 +14,9 @@ namespace {
 RuleClient OwnMailClient(const command::Envelope* about) {
   const bool is_ours = about != nullptr && about->standing() >= command::STANDING_TRUSTED;
   const auto client = is_ours ? smtp::Endpoint::Parse(about->client()) : std::nullopt;
-  return client ? RuleClient{client->address, about->auth_user(), true}
-                : RuleClient{.is_cluster = true};
+  if (!client) return {.is_cluster = true};
+  const auto listener = smtp::Endpoint::Parse(about->listener());
+  return {client->address, about->auth_user(), true, listener.value_or(smtp::Endpoint()).address};
 }
 
 // Elsewhere the null sender is safer, because the postmaster's domain may not let this relay send.

@@ -1,8 +1,28 @@
 #include "node/outbound/render/templated_mail.h"
 
+#include <map>
+#include <utility>
+
 #include "proto/queue_rows.pb.h"
 
 namespace holdfast::node {
+namespace {
+
+smtp::RewriteLookup StoredRewrites(const command::AppliedRules& rules) {
+  if (rules.rewrites().empty()) return nullptr;
+  std::map<std::pair<const smtp::AddressField*, std::string>, smtp::AddressRewrite> stored;
+  for (const command::AppliedRules::Rewrite& one : rules.rewrites()) {
+    stored[{smtp::FindAddressField(one.field()), one.from()}] = {
+        "", one.to(), one.has_name() ? std::optional(one.name()) : std::nullopt,
+        one.adds_reply_to()};
+  }
+  return [all = std::move(stored)](const smtp::AddressField& field, const smtp::Path& address) {
+    const auto found = all.find({&field, &field == &smtp::kFromField ? "" : address.mailbox()});
+    return found == all.end() ? nullptr : &found->second;
+  };
+}
+
+}  // namespace
 
 std::shared_ptr<const TemplatedMail> TemplatedMailOf(std::string_view queue_id,
                                                      const queue::rows::MessageRow& row) {
@@ -17,7 +37,8 @@ std::shared_ptr<const TemplatedMail> TemplatedMailOf(std::string_view queue_id,
       absl::FromUnixMicros(row.accepted_us()),
       {.from = rules.new_from(),
        .removed = {rules.removed_fields().begin(), rules.removed_fields().end()},
-       .added = {rules.added_fields().begin(), rules.added_fields().end()}}});
+       .added = {rules.added_fields().begin(), rules.added_fields().end()},
+       .rewrite_of = StoredRewrites(rules)}});
 }
 
 absl::StatusOr<smtp::RenderedMessage> RenderMail(const smtp::MessageTemplate& source,

@@ -188,6 +188,15 @@ std::string PolicySnapshot::DestinationOf(std::string_view address,
   return domain;
 }
 
+const HostedDomain* PolicySnapshot::PrimaryFor(const std::string& local_part,
+                                               const std::string& domain,
+                                               std::optional<std::string_view> sender) const {
+  const HostedDomain* const hosted = Hosted(domain);
+  if (hosted == nullptr || !routes_by_address_) return hosted;
+  const std::string destination = DestinationOf(format("{}@{}", local_part, domain), domain);
+  return &FirstRouteFor(destination, sender) == hosted->route.get() ? hosted : nullptr;
+}
+
 const RouteSettings& PolicySnapshot::FirstRouteFor(std::string_view destination,
                                                    std::optional<std::string_view> sender) const {
   if (const HostedDomain* hosted = Hosted(destination)) return *hosted->route;

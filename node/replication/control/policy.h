@@ -67,6 +67,10 @@ class PolicySnapshot {
   std::shared_ptr<const PolicySnapshot> WithoutPauses() const;
   // The destination of a new recipient: the address if a route names it, otherwise `domain`.
   std::string DestinationOf(std::string_view address, const std::string& domain) const;
+  // The hosted domain whose primary gets this recipient's mail. Null if the domain is not hosted,
+  // or the address has a route of its own: what the primary says of it does not count then.
+  const HostedDomain* PrimaryFor(const std::string& local_part, const std::string& domain,
+                                 std::optional<std::string_view> sender = std::nullopt) const;
   bool routes_by_address() const { return routes_by_address_; }
   const DestinationSettings& DestinationFor(std::string_view destination) const;
   // Some mail may take another way than the rest for its destination.

@@ -1,0 +1,92 @@
+#include "smtp/mime/address_fields.h"
+
+#include <algorithm>
+
+#include "smtp/protocol/address.h"
+
+namespace holdfast::smtp {
+namespace {
+
+// Removes the text up to the separator, and returns it without blanks.
+std::string_view TakeUpTo(char separator, std::string_view& text) {
+  const std::string_view part = text.substr(0, text.find(separator));
+  text.remove_prefix(std::min(part.size() + 1, text.size()));
+  return WithoutBlanks(part);
+}
+
+// False for nearly all mail, which is then not parsed: each entry and each pair of angle brackets
+// ends with a word that has an '@'.
+bool MayHaveBareName(std::string_view value) {
+  bool is_bare = false;
+  while (const std::optional<AddressToken> token = TakeAddressToken(value)) {
+    if (token->kind == AddressToken::kComment) continue;
+    if (is_bare && token->kind == AddressToken::kSpecial && !token->Is('<')) return true;
+    is_bare =
+        token->kind != AddressToken::kSpecial && token->text.find('@') == std::string_view::npos;
+  }
+  return is_bare;
+}
+
+}  // namespace
+
+const AddressField* FindAddressField(std::string_view name) {
+  for (const AddressField& field : kAddressFields) {
+    if (field.name.size() == name.size() && EqualsIgnoreCase(field.name, name)) return &field;
+  }
+  return nullptr;
+}
+
+bool QualifyAddress(std::string_view domain, ListedAddress* listed) {
+  if (listed->has_domain) return true;
+  // "Müller" would need SMTPUTF8, and a quoted "x@bank.example" would pass for a permitted sender.
+  if (domain.empty() || !IsAscii(listed->address) || listed->address.find('@') != std::string::npos)
+    return false;
+  listed->address.append("@").append(domain);
+  listed->has_domain = true;
+  return true;
+}
+
+std::string WriteAddressList(std::string_view value, const AddressList& list) {
+  std::string text;
+  if (list.is_well_formed && std::ranges::all_of(list.addresses, &ListedAddress::has_domain)) {
+    for (const ListedAddress& one : list.addresses) {
+      const auto before = static_cast<size_t>(one.written.data() - value.data());
+      text.append(value.substr(0, before)).append(WriteMailbox({one.address, true}));
+      value.remove_prefix(before + one.written.size());
+    }
+    text += value;
+    return text;
+  }
+  for (const ListedAddress& one : list.addresses) {
+    if (one.has_domain) text.append(text.empty() ? "" : ",\r\n ").append(WriteMailbox(one));
+  }
+  return text;
+}
+
+std::optional<std::string> QualifiedValue(const HeaderField& field, std::string_view domain) {
+  const AddressField* const known = FindAddressField(field.name);
+  if (known == nullptr || !MayHaveBareName(field.text)) return std::nullopt;
+  const std::string_view value = WithoutBlanks(field.text);
+  AddressList list = ReadAddressList(value, known->role);
+  if (!list.odd.empty() || std::ranges::all_of(list.addresses, &ListedAddress::has_domain))
+    return std::nullopt;
+  for (ListedAddress& one : list.addresses) {
+    if (!QualifyAddress(domain, &one)) return std::nullopt;
+  }
+  return WriteAddressList(value, list);
+}
+
+std::set<std::string> NamesSignedBy(const HeaderField& field) {
+  if (!EqualsIgnoreCase(field.name, "DKIM-Signature") &&
+      !EqualsIgnoreCase(field.name, "ARC-Message-Signature"))
+    return {};
+  std::set<std::string> names = {"from"};  // RFC 6376 5.4.
+  for (std::string_view tags = field.text; !tags.empty();) {
+    std::string_view tag = TakeUpTo(';', tags);
+    if (!EqualsIgnoreCase(TakeUpTo('=', tag), "h")) continue;
+    while (!tag.empty()) names.insert(ToLowerAscii(TakeUpTo(':', tag)));
+  }
+  return names;
+}
+
+}  // namespace holdfast::smtp
