@@ -34,6 +34,9 @@ RULES = "".join(
     f'rules {{ name: "m{n}" {action} }}\n'
     for n, action in enumerate(("hide_client: true", 'remove_headers: "X-Mailer"', 'remove_headers: "X-Lan-*"',
                                 'rewrite_sender: "relay@corp.example" envelope_only: true')))
+# One of the sixteen tests each address in the header.
+RULES = RULES.replace('copy_to: "archive@corp.example"', 'rewrite_sender: "@corp.example" '
+                      'rewrite_in: ["envelope_sender", "header_sender", "header_recipient"]', 1)
 
 
 def candidates(options: argparse.Namespace) -> list[Row[Relay]]:
