@@ -102,6 +102,25 @@ def setup_does_not_revert_later_changes(node, _):
     expect(run.returncode == 1 and "remove these" in run.stderr and "198.51.100.0/24" in run.stderr, f"{run}")
 
 
+def apply_asks_before_a_removal(node, _):
+    def trust(network):
+        node.cli("policy", "apply", "-", input_text=f'{policy(node)}trusted_networks: "{network}"\n')
+    file = node.directory / "cluster.textproto"
+    file.write_text(node.cli("export").stdout)
+    trust("10.71.0.0/16")
+    code, shown = on_terminal(node, "apply", str(file), typed="n")
+    expect(code == 1 and shown.index("10.71.") < shown.index("[y/N]") and "10.71." in policy(node), shown)
+    code, shown = on_terminal(node, "apply", str(file), typed="y\nn", when_asked=lambda: trust("10.72.0.0/16"))
+    expect(code == 1 and "changed meanwhile" in shown and "10.72." in policy(node), shown)
+    code, shown = on_terminal(node, "apply", str(file), typed="y")
+    expect(code == 0 and "10.71." not in policy(node), shown)
+    more = node.directory / "more.textproto"
+    more.write_text(file.read_text().replace("policy {", 'policy { trusted_networks: "10.73.0.0/16"'))
+    for arguments in ([str(more)], [str(file), "--yes"]):
+        code, shown = on_terminal(node, "apply", *arguments)
+        expect(code == 0 and "1 change made" in shown and "[y/N]" not in shown, shown)
+
+
 def an_empty_policy_file_needs_force(node, _):
     before = policy(node)
     for text in ("", "\ufeff# nothing\r\n"):
@@ -242,6 +261,7 @@ def main():
                      setup_does_not_revert_later_changes, an_option_for_an_edited_file_fails,
                      a_stale_policy_file_needs_confirmation, queue_cat_keeps_tabs_on_a_terminal,
                      blank_lines_after_a_secret_are_ignored, an_empty_policy_file_needs_force,
+                     apply_asks_before_a_removal,
                      regular_spellings_are_accepted, ending_mail_by_a_selection_needs_confirmation,
                      mail_that_arrives_during_the_question_is_spared, other_irreversible_commands_ask):
             counter.run(case.__name__.replace("_", " "), case, node, sink)

@@ -80,7 +80,7 @@ def errors_and_dry_runs_change_nothing(site):
 
 def a_run_that_failed_midway_is_completed(site):
     failed = site.apply(re.sub(r"authority \{.*?\}", "", site.text), code=1)
-    expect(failed["changed"] and "stopped at `add acme`, after 7 changes" in failed["problems"][0], str(failed))
+    expect(failed["changed"] and "stopped at `add acme`, after 7 changes; correct" in failed["problems"][0], str(failed))
     expect_equal(site.converge(site.text), ["acme"], "the rest")
     with smtp_auth.session(site.node.smtp_port, "shop", SECRET):
         pass
@@ -97,16 +97,42 @@ def an_export_changes_nothing(site):
 def omitted_fields_are_reset_and_secrets_are_set_again(site):
     expect_equal(site.converge(re.sub(".*# optional", "", site.text)), ["user", "webhook", "acme"], "changes")
     (site.folder / "secret").write_text(SECRET + "more\r\n")
-    site.converge(site.text, "--set-secrets")
+    expect_equal(site.apply(site.text, code=4)["different_secrets"],
+                 ["secret page: value", "user shop: password", "webhook crm: secret"], "secrets")
+    expect(not site.apply(site.text, "--dry-run", code=4)["changed"], "a secret would be set")
+    expect_equal(site.converge(site.text, "--set-secrets"), ["secret", "user", "webhook"], "changes")
+    expect_equal(site.converge(site.text, "--set-secrets"), [], "changes of a repetition")
+    (site.folder / "basic").write_text("crm:other")
+    expect_equal(site.converge(site.text, "--set-secrets"), ["webhook"], "changes")
+    unreadable = site.text.replace('"basic"', '"absent"')
+    expect("webhook crm: basic_auth" in site.apply(unreadable, "--dry-run")["uncompared_secrets"][0], "no note")
+    site.apply(unreadable, "--set-secrets", code=1)
     with smtp_auth.session(site.node.smtp_port, "shop", SECRET + "more"):
         pass
 
 
-def event_types_are_those_of_the_node(site):
-    url = re.search(r'url: "(.*?)"', site.text)[1]
-    types = site.node.cli("webhook", "add", "x", url, "--types", "x", check=False).stderr.split("expected ")[1].strip()
-    problem = site.apply(site.text.replace('"expired"', '"x"'), code=1)["problems"][0]
-    expect(f"one of {types}, not" in problem, f"{problem}; the node has {types}")
+def a_file_is_checked_without_a_cluster(site):
+    def check(text):
+        command = [harness.find_binary("ops/cli/holdfast"), "--socket", site.folder / "absent", "policy", "check", "-"]
+        return subprocess.run(command, input=text, capture_output=True, text=True, check=False)
+    for text in (site.text, site.export()):
+        expect_equal((run := check(text)).returncode, 0, run.stderr)
+    for old, new, line in (("kind:", "knd:", 4), ('"expired"', '"x"', 12),
+                           ("complete: true", 'services { listeners { address: "x" } }', 18)):
+        run = check(site.text.replace(old, new))
+        expect(run.returncode == 1 and f"-:{line}:" in run.stderr, run.stderr)
+
+
+def a_webhook_that_is_in_the_way_is_pruned_first(site):
+    def with_webhooks(numbers):
+        url = re.search(r'url: ".*?"', site.text)[0]
+        return re.sub(r"(?ms)^webhooks .*?^\}", "".join(
+            f'webhooks {{ name: "w{one}" {url} secret {{ file: "secret" }} }}' for one in numbers), site.text)
+    site.node.cli("user", "remove", "shop")
+    expect("a former user" in site.apply(with_webhooks([]), "--dry-run", code=1)["problems"][0], "not refused")
+    site.converge(with_webhooks(range(32)), "--prune")
+    expect_equal(site.converge(with_webhooks(range(1, 33)), "--prune"), ["webhook"] * 2, "changes")
+    site.converge(site.text, "--prune")
 
 
 def two_runs_do_not_interleave(site):
@@ -171,7 +197,8 @@ def main():
             site = Site(node, folder, re.sub("|".join(values), lambda found: str(values[found[0]]), EVERYTHING))
             for case in (errors_and_dry_runs_change_nothing, a_run_that_failed_midway_is_completed,
                          an_export_changes_nothing, omitted_fields_are_reset_and_secrets_are_set_again,
-                         event_types_are_those_of_the_node, two_runs_do_not_interleave, only_force_prunes_everything,
+                         a_file_is_checked_without_a_cluster, a_webhook_that_is_in_the_way_is_pruned_first,
+                         two_runs_do_not_interleave, only_force_prunes_everything,
                          the_playbook_changes_nothing_the_second_time, policy_diff_has_an_exit_code_on_request):
                 counter.run(case.__name__.replace("_", " "), case, site)
     return counter.finish()
