@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -33,6 +34,22 @@ bool IsTlsSetting(const PostfixEntry& setting) {
   return setting.name.find("_tls") != std::string::npos;
 }
 
+// One of each set of keys that the tables of "senders" or "recipients" treat alike.
+std::vector<std::string> DistinctKeys(const PostfixRestrictions& rules, std::string_view field) {
+  const std::vector<const PostfixRule*> tables = rules.Tables(field);
+  std::vector<std::string> keys = {"*"};
+  std::set<std::vector<const PostfixRule*>> seen;
+  for (const PostfixRule* const table : tables) {
+    for (const auto& [key, action] : table->keys) {
+      std::vector<const PostfixRule*> actions;
+      actions.reserve(tables.size());
+      for (const PostfixRule* const one : tables) actions.push_back(one->ActionFor(key));
+      if (seen.insert(std::move(actions)).second) keys.push_back(key);
+    }
+  }
+  return keys;
+}
+
 class AccessWriter {
  public:
   AccessWriter(const PostfixContext& context, std::vector<PostfixServer>* servers)
@@ -58,7 +75,11 @@ class AccessWriter {
     }
     for (Clients& clients : clients_) {
       clients.is_trusted = DecideTrust(clients);
-      for (const Service& service : services_) Compare(clients, service);
+      for (const Service& service : services_) {
+        Compare(clients, service);
+        if (clients.is_trusted && CanReach(clients.network, *service.server))
+          service.server->trusted.push_back(clients.network);
+      }
     }
     WriteTrustedNetworks();
     for (const auto& [key, networks] : differences_) {
@@ -104,21 +125,22 @@ class AccessWriter {
     if (index_.Add(named.network, clients_.size())) clients_.push_back({named.network, named.from});
   }
 
-  // Null: the clients may send to every domain, or rules can limit them to their recipients.
+  // Null: the clients may send to every domain, or rules can limit their senders and recipients.
   static const PostfixEntry* RelayRefusal(const Service& service, const node::Network& client,
                                           bool authenticated = false) {
-    const auto refusal_of = [&](std::string_view to) {
+    const auto refusal_of = [&](std::string_view from, std::string_view to) {
       const PostfixEntry* const other =
-          service.rules.Refusal({client, false, authenticated, "*", to});
+          service.rules.Refusal({client, false, authenticated, from, to});
       return other != nullptr ? other
-                              : service.rules.Refusal({client, true, authenticated, "*", to});
+                              : service.rules.Refusal({client, true, authenticated, from, to});
     };
-    const PostfixEntry* const refusal = refusal_of("*");
+    const PostfixEntry* const refusal = refusal_of("*", "*");
     if (refusal == nullptr || !(authenticated || service.rules.InMynetworks(client)))
       return refusal;
-    for (const PostfixRule* const table : service.rules.Tables("recipients")) {
-      for (const auto& [key, action] : table->keys) {
-        if (refusal_of(key) == nullptr) return nullptr;
+    const std::vector<std::string> recipients = DistinctKeys(service.rules, "recipients");
+    for (const std::string& from : DistinctKeys(service.rules, "senders")) {
+      for (const std::string& to : recipients) {
+        if (refusal_of(from, to) == nullptr) return nullptr;
       }
     }
     return refusal;

@@ -17,7 +17,7 @@
 
 namespace holdfast::cli {
 
-// Also sets accepts_untrusted, accepts_users, requires_auth and mynetworks of each server.
+// Also sets the fields of each server that tell whom it accepts.
 void WritePostfixAccess(const PostfixContext& context, const PostfixClasses& classes,
                         std::vector<PostfixServer>* servers, PostfixMailRules* rules);
 

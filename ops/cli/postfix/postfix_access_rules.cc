@@ -111,6 +111,10 @@ class AccessRuleConverter {
           by_action[action].insert(r);
           sources_.emplace(action, from);
         }
+        for (const PostfixEntry& list : outcome.unchecked) {
+          context_.notes.NotPossible(
+              list, "its checks of host and domain names are not made for your own clients");
+        }
         for (const auto& one : outcome.incomplete) {
           if (seen_.insert(one.first).second) incomplete_.push_back(one);
         }
@@ -194,6 +198,17 @@ class AccessRuleConverter {
         word == "prepend" || word == "bcc" || (word == "reject" && !senders.contains("*"));
     for (const std::string& lines : ClientLines(effect, clients)) {
       rules_.Add(from, lines + fields, is_optional ? PostfixKeys() : recipients);
+    }
+    TellUnmappedPostfixAction(context_, from, effect.action);
+    if (word == "redirect" && !effect.recipients.empty()) {
+      Note(effect, "REDIRECT for one recipient leaves the others of the message alone");
+    }
+    if (std::ranges::any_of(
+            clients, [this](size_t i) { return node::IsLoopback(clients_[i].network.base); })) {
+      context_.notes.NotPossible(
+          {"sendmail", "", "", 0},
+          format("the rules from {} also apply to its mail, as to any client on loopback",
+                 from.name));
     }
   }
 

@@ -30,7 +30,7 @@ const PostfixEntry* FollowAlias(const std::vector<PostfixEntry>& aliases, std::s
     const auto found = by_name.find(name);
     if (found == by_name.end()) return nullptr;
     std::string next;
-    for (const std::string& target : SplitPostfixList(found->second->value)) {
+    for (const std::string& target : ReadPostfixTargets(found->second->value)) {
       if (IsAddress(target)) {
         *address = target;
         return found->second;
@@ -110,9 +110,24 @@ std::string WritePostfixPostmaster(const PostfixContext& context, const std::str
                                      address));
   }
   context.policy.Add(kNotices, format("postmaster_address: {}", PostfixQuoted(address)), from);
+  return address;
+}
+
+void WritePostfixLocalAccounts(const PostfixContext& context, const PostfixClasses& classes) {
+  const auto is_local = [&classes](const std::string& domain) {
+    const PostfixClass* const of = classes.Find(domain).of;
+    return of != nullptr && of->domains == "mydestination";
+  };
+  const std::string hostname = LowerAscii(context.settings.Value("myhostname"));
+  if (!is_local(hostname)) {
+    if (!is_local("localhost") && !is_local("localhost.localdomain")) return;
+    context.notes.NotPossible(
+        context.settings.At("mydestination"),
+        format("accounts at {} also count as local, although Postfix relayed their mail",
+               hostname));
+  }
   context.policy.Add(kNotices, "root_to_postmaster: true",
                      {"also receives root's mail", "", "", 0});
-  return address;
 }
 
 std::vector<std::string> PostfixUserCommands(const PostfixContext& context) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "ops/cli/postfix/postfix_classes.h"
 #include "ops/cli/postfix/postfix_context.h"
 
 namespace holdfast::cli {
@@ -17,6 +18,8 @@ std::optional<std::string> PostfixOrigin(const PostfixContext& context);
 
 // `given`: the value of --postmaster, which takes precedence. Returns the address.
 std::string WritePostfixPostmaster(const PostfixContext& context, const std::string& given);
+// Sends the mail of local accounts there, unless Postfix had none and relayed that mail.
+void WritePostfixLocalAccounts(const PostfixContext& context, const PostfixClasses& classes);
 
 // `holdfast user add NAME --senders ...` for each login that smtpd_sender_login_maps names.
 std::vector<std::string> PostfixUserCommands(const PostfixContext& context);

@@ -48,10 +48,19 @@ struct PostfixContext {
     Tell(name, tables);
     return tables;
   }
+  void TellNarrowed(std::string_view name, const PostfixTables& tables) const {
+    notes.AddParts(settings.At(name), tables.narrowed);
+    for (const PostfixEntry& line : tables.narrowed) {
+      notes.NotPossible(
+          line,
+          "converted for exactly this name, although the expression also matches similar ones");
+    }
+  }
 
  private:
   void Tell(std::string_view name, const PostfixTables& tables) const {
     Take(name);
+    TellNarrowed(name, tables);
     notes.AddParts(settings.At(name), tables.entries);
     notes.AddParts(settings.At(name), tables.lost);
     for (const std::string& problem : tables.problems) {

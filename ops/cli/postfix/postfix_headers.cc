@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "smtp/mime/address_list.h"
 
 namespace holdfast::cli {
 namespace {
@@ -52,9 +53,30 @@ std::string HeaderRuleFields(const std::string& name, const std::string& action)
          (is_received ? "  hide_client: true\n" : "");
 }
 
-// `match`: the lists of each rule. True if there is a rule.
+// For a line that matches the whole From field. False: it does not replace it by one fixed mailbox.
+bool ReadNewFrom(const PostfixContext& context, std::string_view setting, const PostfixEntry& line,
+                 std::optional<PostfixNewFrom>* from) {
+  constexpr std::string_view kFrom = "from:";
+  const std::string field = PostfixActionText(line.value);
+  if (!LowerAscii(field).starts_with(kFrom) || field.find('$') != std::string::npos) return false;
+  const smtp::AddressList list = smtp::ReadAddressList(std::string_view(field).substr(kFrom.size()),
+                                                       smtp::AddressRole::kSender);
+  if (list.addresses.size() != 1 || !list.odd.empty() || !list.addresses[0].has_domain)
+    return false;
+  const std::string name = smtp::PlainName(list.addresses[0].name);
+  *from = PostfixNewFrom{setting, name.empty() ? "" : smtp::NamePhrase(name),
+                         list.addresses[0].address};
+  if (!line.name.starts_with('^')) {
+    context.notes.NotPossible(context.settings.At(setting),
+                              "only From is replaced, not other fields that contain `From:`");
+  }
+  return true;
+}
+
+// `match`: the lists of each rule. `from` is null unless they are empty. True if there is a rule.
 bool ConvertContentChecks(const PostfixContext& context, std::string_view setting,
-                          const std::string& match, PostfixMailRules* rules) {
+                          const std::string& match, PostfixMailRules* rules,
+                          std::optional<PostfixNewFrom>* from) {
   const PostfixEntry at = context.settings.At(setting);
   const PostfixTables tables =
       ReadPostfixExpressions(context.settings.Value(setting), context.read);
@@ -84,11 +106,22 @@ bool ConvertContentChecks(const PostfixContext& context, std::string_view settin
         });
     const std::string fields = is_plain ? HeaderRuleFields(pattern.name, line.value) : "";
     if (is_plain || word == "dunno" || word == "ok") taken.push_back(name);
+    if (word == "replace" && (name == "from:" || name == "from") && setting != "body_checks") {
+      if (is_plain && from != nullptr && ReadNewFrom(context, setting, line, from)) {
+        has_rules = true;
+      } else {
+        context.notes.NotPossible(at, format("{}:{} is not imported: write a rule with "
+                                             "rewrite_sender and `rewrite_in: \"From\"`",
+                                             line.file, line.line));
+      }
+      continue;
+    }
     if (fields.empty()) {
       lose(line, name == "to:" || (pattern.is_whole && IsUsualField(name)));
       continue;
     }
     rules->Add(at, match + fields, word == "redirect" ? PostfixKeys{{"*", true}} : PostfixKeys());
+    TellUnmappedPostfixAction(context, at, line.value);
     has_rules = true;
   }
   if (!lost.empty()) {
@@ -101,11 +134,13 @@ bool ConvertContentChecks(const PostfixContext& context, std::string_view settin
 
 }  // namespace
 
-void ConvertPostfixHeaderChecks(const PostfixContext& context,
-                                const std::vector<PostfixServer>& servers, bool has_incoming,
-                                PostfixMailRules* rules) {
+std::optional<PostfixNewFrom> ConvertPostfixHeaderChecks(const PostfixContext& context,
+                                                         const std::vector<PostfixServer>& servers,
+                                                         bool has_incoming,
+                                                         PostfixMailRules* rules) {
+  std::optional<PostfixNewFrom> from;
   for (const std::string_view name : {"header_checks", "smtp_header_checks", "body_checks"}) {
-    if (ConvertContentChecks(context, name, "", rules) && has_incoming) {
+    if (ConvertContentChecks(context, name, "", rules, &from) && has_incoming) {
       context.notes.NotPossible(context.settings.At(name), kPostfixOnlyOwnClients);
     }
   }
@@ -116,8 +151,23 @@ void ConvertPostfixHeaderChecks(const PostfixContext& context,
     if (cleanup == nullptr || !server.requires_auth) continue;
     const PostfixSettings own = context.settings.With(cleanup->overrides);
     if (context.notes.Has(own.At("header_checks"))) continue;
-    ConvertContentChecks(context.With(own), "header_checks", PostfixRuleLine("users", "*"), rules);
+    ConvertContentChecks(context.With(own), "header_checks", PostfixRuleLine("users", "*"), rules,
+                         nullptr);
   }
+  return from;
+}
+
+void ConvertPostfixDroppedHeaders(const PostfixContext& context, bool has_incoming,
+                                  PostfixMailRules* rules) {
+  const PostfixEntry at = context.settings.At("message_drop_headers");
+  context.Take(at.name);
+  std::string names;
+  for (const std::string& name : SplitPostfixList(context.settings.Value(at.name))) {
+    names += (names.empty() ? "" : ", ") + PostfixQuoted(name);
+  }
+  if (names.empty()) return;
+  rules->Add(at, format("  remove_headers: [{}]\n", names));
+  if (has_incoming) context.notes.NotPossible(at, kPostfixOnlyOwnClients);
 }
 
 }  // namespace holdfast::cli

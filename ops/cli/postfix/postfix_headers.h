@@ -4,6 +4,9 @@
 // Threads: pure functions.
 #pragma once
 
+#include <optional>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "ops/cli/postfix/postfix_rules.h"
@@ -11,9 +14,20 @@
 
 namespace holdfast::cli {
 
+// The result of a REPLACE for every From field. Address maps may still change it.
+struct PostfixNewFrom {
+  std::string_view setting;
+  std::string name;  // As in a field; may be empty.
+  std::string address;
+};
+
 // `has_incoming`: Postfix accepted mail from untrusted clients, which rules do not cover.
-void ConvertPostfixHeaderChecks(const PostfixContext& context,
-                                const std::vector<PostfixServer>& servers, bool has_incoming,
-                                PostfixMailRules* rules);
+std::optional<PostfixNewFrom> ConvertPostfixHeaderChecks(const PostfixContext& context,
+                                                         const std::vector<PostfixServer>& servers,
+                                                         bool has_incoming,
+                                                         PostfixMailRules* rules);
+// Converts message_drop_headers, which removes Bcc by default.
+void ConvertPostfixDroppedHeaders(const PostfixContext& context, bool has_incoming,
+                                  PostfixMailRules* rules);
 
 }  // namespace holdfast::cli

@@ -41,6 +41,12 @@ void WriteNames(const PostfixContext& context) {
   const PostfixSettings& settings = context.settings;
   context.Take("mydomain");
   context.Take("myorigin");
+  context.Take("append_dot_mydomain");
+  if (settings.IsOn("append_dot_mydomain")) {
+    context.notes.NotPossible(
+        settings.At("append_dot_mydomain"),
+        "no domain is appended to user@host: programs must use fully qualified addresses");
+  }
   const std::optional<std::string> origin = PostfixOrigin(context);
   if (!origin) {
     return context.notes.NotPossible(
@@ -106,8 +112,10 @@ void WriteRules(const PostfixContext& context, const PostfixClasses& classes,
   };
   const bool has_incoming = std::ranges::any_of(servers, is_public) &&
                             std::ranges::any_of(classes.patterns(), is_mail_domain);
-  ConvertPostfixHeaderChecks(context, servers, has_incoming, rules);
-  ConvertPostfixMaps(context, classes, postmaster, has_incoming, rules);
+  const std::optional<PostfixNewFrom> from =
+      ConvertPostfixHeaderChecks(context, servers, has_incoming, rules);
+  ConvertPostfixMaps(context, {classes, servers, postmaster, from, has_incoming}, rules);
+  ConvertPostfixDroppedHeaders(context, has_incoming, rules);
   rules->Write();
 }
 
@@ -147,8 +155,8 @@ void TellRead(const PostfixContext& context) {
   };
   tell("smtpd_reject_unlisted_recipient", !settings.IsOn("smtpd_reject_unlisted_recipient"),
        "unlisted recipients are always refused: remove the recipient lists from the policy");
-  tell("append_dot_mydomain", settings.IsOn("append_dot_mydomain"),
-       "no domain is appended to user@host: programs must use fully qualified addresses");
+  tell("append_at_myorigin", !settings.IsOn("append_at_myorigin"),
+       "a name without a domain always gets one");
   tell("smtp_sasl_mechanism_filter",
        LowerAscii(settings.Value("smtp_sasl_mechanism_filter")).find("oauth") != std::string::npos,
        "OAuth tokens are not imported: set `oauth` in the route's login");
@@ -284,10 +292,11 @@ PostfixImport ImportPostfix(const PostfixSource& source) {
   PostfixImport result;
   WriteNames(context);
   const std::string postmaster = WritePostfixPostmaster(context, source.postmaster);
+  const PostfixClasses classes(context);
+  WritePostfixLocalAccounts(context, classes);
   WriteNotices(context);
   WriteSmtpUtf8(context);
   std::vector<PostfixServer> servers = ReadPostfixServers(context);
-  const PostfixClasses classes(context);
   PostfixMailRules rules(context);
   WritePostfixAccess(context, classes, &servers, &rules);
   WriteRules(context, classes, servers, postmaster, &rules);

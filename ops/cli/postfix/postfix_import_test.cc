@@ -175,7 +175,7 @@ TEST(PostfixChecksTest, RestrictionsKeepTheirOrderCodeAndMode) {
   EXPECT_TRUE(Has(imported.policy(), "require: FQDN_HELO\n  record_only: true\n}"));
   EXPECT_TRUE(Has(imported.policy(), "require: CONFIRMED_REVERSE_DNS\n  action: DEFER\n}"));
   EXPECT_FALSE(Has(imported.policy(), "FQDN_SENDER"));
-  EXPECT_TRUE(imported.IsTaken("smtpd_helo_restrictions"));
+  EXPECT_TRUE(Has(imported.Lost("smtpd_helo_restrictions"), "not made for your own clients"));
 }
 
 TEST(PostfixChecksTest, WhatATableNoLongerDoesIsReported) {
@@ -281,13 +281,13 @@ TEST(PostfixMiltersTest, AMilterWithAnUnusableAddressDefersMailInsteadOfBeingSki
   EXPECT_TRUE(Has(imported.Lost("smtpd_milters"), "counts as down"));
 }
 
-TEST(PostfixAccessTest, ARelayForSomeSendersOnlyIsReported) {
+TEST(PostfixAccessTest, ARelayForSomeSendersOnlyRefusesTheOthers) {
   const Imported imported = WithNetworks(
       "smtpd_client_restrictions = permit_mynetworks, reject\nsmtpd_relay_restrictions = permit\n"
       "smtpd_recipient_restrictions = check_sender_access inline:{a@x.example=OK}, reject");
-  EXPECT_EQ(imported.Trusted(), kNobody);
-  EXPECT_TRUE(Has(imported.Lost("mynetworks"), "smtpd_recipient_restrictions"));
-  EXPECT_TRUE(Has(imported.Lost("smtpd_recipient_restrictions"), "check_sender_access"));
+  EXPECT_EQ(imported.Trusted(), "10.0.0.0/8");
+  EXPECT_TRUE(Has(imported.policy(), "\"*\"\n  senders: \"!a@x.example\"\n  reject: true"));
+  EXPECT_TRUE(imported.IsTaken("mynetworks"));
 }
 
 TEST(PostfixAccessTest, AClosedRelayHasNoRelayDomains) {

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "node/config/sender_key.h"
 #include "ops/cli/postfix/postfix_accounts.h"
+#include "ops/cli/postfix/postfix_rewrites.h"
 
 namespace holdfast::cli {
 namespace {
@@ -24,25 +25,24 @@ std::string LocalPartOfKey(const std::string& key) { return key.substr(0, key.rf
 std::string DomainOfKey(const std::string& key) {
   return LowerAscii(key.substr(key.rfind('@') + 1));
 }
-std::string TargetOfKey(const std::string& key) {
-  return LocalPartOfKey(key).empty() ? "@" + key : key;
+// What the lines of a rule do to this address.
+std::string AppliedTo(const std::string& key, const std::string& lines) {
+  return absl::StrReplaceAll(lines, {{"\"@", "\"" + LocalPartOfKey(key)}});
 }
 
 class MapConverter {
  public:
-  MapConverter(const PostfixContext& context, const PostfixClasses& classes, std::string postmaster,
-               bool has_incoming, PostfixMailRules* rules)
+  MapConverter(const PostfixContext& context, const PostfixMapInputs& inputs,
+               PostfixMailRules* rules)
       : context_(context),
         settings_(context.settings),
-        classes_(classes),
+        inputs_(inputs),
         rules_(*rules),
-        postmaster_(std::move(postmaster)),
-        has_incoming_(has_incoming),
         hostname_(LowerAscii(settings_.Value("myhostname"))),
         origin_(LowerAscii(PostfixOrigin(context).value_or(hostname_))),
         delimiters_(settings_.Value("recipient_delimiter")) {
-    for (const std::string& domain : classes.patterns()) {
-      const PostfixClass* const of = classes.Find(domain).of;
+    for (const std::string& domain : inputs.classes.patterns()) {
+      const PostfixClass* const of = inputs.classes.Find(domain).of;
       if (of != nullptr && of->domains == "mydestination") local_domains_.insert(domain);
     }
     for (const char* const name :
@@ -62,21 +62,24 @@ class MapConverter {
   }
 
   void Convert() {
-    ConvertSenders();
-    Emit("recipients", "", Evaluate([&](const auto& key) { return Redirect(key); }, true));
+    ConvertRewrites();
+    Emit("recipients", Evaluate([&](const auto& key) { return Redirect(key); }, true));
     for (const std::string_view name : {"always_bcc", "sender_bcc_maps", "recipient_bcc_maps"}) {
       if (settings_.Value(name).empty()) continue;
       const std::string role = name.starts_with("recipient") ? "recipient" : "sender";
-      Emit(role + "s", "",
-           Evaluate([&](const auto& key) { return Copy(name, role, key); }, role == "recipient"));
+      PostfixResults copies =
+          Evaluate([&](const auto& key) { return Copy(name, role, key); }, role == "recipient");
+      if (name == "sender_bcc_maps") copies.fields["<>"] = "";  // It is never looked up.
+      Emit(role + "s", copies);
+    }
+    if (has_effect_ && settings_.Lists("receive_override_options", "no_address_mappings")) {
+      context_.notes.NotPossible(settings_.At("receive_override_options"),
+                                 "the rules from address maps apply on every listener");
     }
   }
 
  private:
-  struct Results {
-    std::map<std::string, std::string> fields;        // By key.
-    std::map<std::string, std::string_view> sources;  // A setting for each of these values.
-  };
+  using FieldsOfKey = std::function<std::string(const std::string&)>;
 
   void ReadRecipientMap(std::string_view name) {
     PostfixTables tables = context_.Tables(name);
@@ -143,6 +146,7 @@ class MapConverter {
 
   // One lookup, in the order of canonical(5). Empty: there is no entry.
   std::vector<std::string> Look(std::string_view name, const std::string& key) {
+    if (maps_.at(name).entries().empty()) return {};
     const std::string address = LowerAscii(key);
     const std::string domain = DomainOfKey(key);
     std::vector<std::string> literals = {""};
@@ -160,14 +164,34 @@ class MapConverter {
     const PostfixEntry* const entry = maps_.at(name).Find(literals, expressions);
     if (entry == nullptr) return {};
     used_.push_back(name);
-    std::vector<std::string> targets = SplitPostfixList(entry->value);
+    return Targets(name, *entry, key);
+  }
+
+  std::vector<std::string> Targets(std::string_view name, const PostfixEntry& entry,
+                                   const std::string& key) const {
+    std::string local_part = LocalPartOfKey(key);
+    std::string extension;  // The part of it that the entry does not have.
+    const size_t matched = std::min(entry.name.rfind('@'), entry.name.size());
+    if (entry.is_literal && matched > 0 && matched + 1 < local_part.size()) {
+      extension = local_part.substr(matched, local_part.size() - matched - 1);
+      local_part.erase(matched, extension.size());
+    }
+    const std::string_view kind = name == kVirtualAliases            ? "virtual"
+                                  : name == kLocalAliases            ? "alias"
+                                  : name == kGeneric                 ? "generic"
+                                  : name.ends_with("canonical_maps") ? "canonical"
+                                                                     : "";
+    if (!extension.empty() && !settings_.Lists("propagate_unmatched_extensions", kind))
+      extension.clear();
+    std::vector<std::string> targets = ReadPostfixTargets(entry.value);
     for (std::string& target : targets) {
       if (target.starts_with('\\')) target.erase(0, 1);
       if (target.starts_with('@')) {
-        target = LocalPartOfKey(key) + DomainOfKey(target);
+        target = local_part + DomainOfKey(target);
       } else if (LocalPartOfKey(target).empty()) {
         target += "@" + origin_;
       }
+      if (!extension.empty()) target.insert(target.rfind('@'), extension);
     }
     return targets;
   }
@@ -181,12 +205,31 @@ class MapConverter {
     return key;
   }
 
+  // smtp(8) maps the envelope after the route is chosen, by the tables in `routing`.
+  std::string GenericEnvelope(const std::string& key, std::initializer_list<const char*> routing,
+                              bool by_domain) {
+    std::string result = Rewrite(kGeneric, key, 1);
+    if (result == key) return result;
+    const auto is_set = [this](const char* name) { return !settings_.Value(name).empty(); };
+    if (std::ranges::any_of(routing, is_set) ||
+        (by_domain && DomainOfKey(result) != DomainOfKey(key))) {
+      context_.notes.NotPossible(
+          settings_.At(kGeneric),
+          "routes see the new address, whereas Postfix chose the route first");
+    }
+    return result;
+  }
+
+  bool MapsClass(const std::string& map, std::string_view kind) const {
+    return !settings_.IsGiven(map + "_classes") || settings_.Lists(map + "_classes", kind);
+  }
+
   // What cleanup(8) makes of the "sender" or "recipient" in the "envelope" or "header".
   std::string Canonical(std::string key, std::string_view place, const std::string& role) {
     constexpr int kRoundsMax = 10;  // As in Postfix.
     const std::string kind = format("{}_{}", place, role);
     for (const std::string& map : {role + "_canonical", std::string("canonical")}) {
-      if (!settings_.IsGiven(map + "_classes") || settings_.Lists(map + "_classes", kind)) {
+      if (MapsClass(map, kind)) {
         key = Rewrite(maps_.find(map + "_maps")->first, key, kRoundsMax);
       }
     }
@@ -222,7 +265,10 @@ class MapConverter {
     }
     const bool is_account =
         is_local && !used_.empty() && IsPostfixMachine(DomainOfKey(key), hostname_);
-    finals->insert(is_account ? postmaster_ : is_local ? key : Rewrite(kGeneric, key, 1));
+    finals->insert(is_account ? inputs_.postmaster
+                   : is_local ? key
+                              : GenericEnvelope(key, {"transport_maps"},
+                                                settings_.Value("relayhost").empty()));
     return Look("relocated_maps", key).empty();
   }
 
@@ -231,13 +277,13 @@ class MapConverter {
     if (!Expand(Canonical(key, "envelope", "recipient"), {}, &finals))
       return std::string(kUndeliverable);
     std::string lines;
-    for (const std::string& one : finals) lines += PostfixRuleLine(field, TargetOfKey(one));
+    for (const std::string& one : finals) lines += PostfixTargetLine(field, one);
     return lines;
   }
 
   std::string Redirect(const std::string& key) {
     std::string lines = Deliver("redirect_to", key);
-    if (lines == PostfixRuleLine("redirect_to", TargetOfKey(key))) return "";
+    if (lines == PostfixTargetLine("redirect_to", key)) return "";
     const std::string domain = DomainOfKey(key);
     if (used_.empty() || used_.front() != kLocalAliases ||
         (domain != hostname_ && domain != "localhost")) {
@@ -248,10 +294,11 @@ class MapConverter {
       context_.notes.NotPossible(
           settings_.At(kLocalAliases),
           format("the alias {} leads to a command or a file: its mail goes to postmaster_address",
-                 key.substr(0, key.rfind('@'))));
+                 key.substr(0, key.find_first_of(delimiters_ + '@'))));
       return "";
     }
-    return key.starts_with("postmaster@") || lines == PostfixRuleLine("redirect_to", postmaster_)
+    return node::SenderKeyWithoutExtension(key, delimiters_).starts_with("postmaster@") ||
+                   lines == PostfixRuleLine("redirect_to", inputs_.postmaster)
                ? ""
                : lines;
   }
@@ -266,46 +313,79 @@ class MapConverter {
     return "";
   }
 
-  std::string Sender(const std::string& key, bool rewrites_header) {
-    const std::string envelope = Rewrite(kGeneric, Canonical(key, "envelope", "sender"), 1);
-    const std::string header =
-        Rewrite(kGeneric, rewrites_header ? Canonical(key, "header", "sender") : key, 1);
-    if (header != key && header != envelope) {
+  PostfixResults EvaluateRewrite(const FieldsOfKey& result_of) {
+    return Evaluate(
+        [&](const std::string& key) {
+          const std::string result = result_of(key);
+          return result == key ? std::string() : PostfixTargetLine("rewrite_sender", result);
+        },
+        false);
+  }
+
+  // header_checks come before all maps, and smtp_header_checks before the generic map only.
+  PostfixRewrite ReplacedFrom(const PostfixNewFrom& from) {
+    PostfixRewrite rewrite{"From", {}, {}};
+    for (PostfixResults* const results : {&rewrite.local, &rewrite.remote}) {
+      const bool is_mapped = results == &rewrite.local && from.setting == "header_checks";
+      const std::string address = Rewrite(
+          kGeneric, is_mapped ? Canonical(from.address, "header", "sender") : from.address, 1);
+      const std::string line = PostfixTargetLine("rewrite_sender", address);
+      results->fields["*"] = line;
+      results->sources[line] = from.setting;
+      rewrite.named[line] = PostfixRuleLine(
+          "rewrite_sender", format("{}{}<{}>", from.name, from.name.empty() ? "" : " ", address));
+    }
+    return rewrite;
+  }
+
+  void ConvertRewrites() {
+    std::vector<PostfixRewrite> rewrites;
+    if (inputs_.from) rewrites.push_back(ReplacedFrom(*inputs_.from));
+    const PostfixResults envelope = EvaluateRewrite([&](const std::string& key) {
+      return GenericEnvelope(
+          Canonical(key, "envelope", "sender"),
+          {"sender_dependent_relayhost_maps", "sender_dependent_default_transport_maps"}, false);
+    });
+    rewrites.push_back({"envelope_sender", envelope, envelope});
+    const PostfixResults remote =
+        EvaluateRewrite([&](const std::string& key) { return Rewrite(kGeneric, key, 1); });
+    for (const std::string_view place : {"header_sender", "header_recipient"}) {
+      const std::string role(place.substr(place.find('_') + 1));
+      const auto local = [&](const std::string& key) {
+        return Rewrite(kGeneric, Canonical(key, "header", role), 1);
+      };
+      rewrites.push_back({place, EvaluateRewrite(local), remote});
+    }
+    WritePostfixRewrites(context_, inputs_.servers, std::move(rewrites), &rules_);
+    for (const char* const map : {"sender_canonical", "canonical"}) {
+      const std::string name = format("{}_maps", map);
+      if (!MapsClass(map, "envelope_sender") || maps_.at(name).Find({"\"\"", "<>"}, {}) == nullptr)
+        continue;
       context_.notes.NotPossible(
-          settings_.At(used_.back()),
-          "a rule can rewrite From only together with MAIL FROM, and to the same address");
+          settings_.At(name),
+          "converted except for the null sender, which stays so that bounces cannot loop");
     }
-    if (envelope == key) return "";
-    return PostfixRuleLine("rewrite_sender", TargetOfKey(envelope)) +
-           (header == key ? "  envelope_only: true\n" : "");
   }
 
-  // By default, cleanup(8) rewrites the header only for clients on its own machine.
-  void ConvertSenders() {
-    constexpr std::string_view kClients = "local_header_rewrite_clients";
-    const Results local = Evaluate([&](const auto& key) { return Sender(key, true); }, false);
-    if (settings_.Lists(kClients, "permit_mynetworks") ||
-        settings_.Value(kClients).find("static:") != std::string::npos ||
-        !settings_.Value("remote_header_rewrite_domain").empty()) {
-      return Emit("senders", "", local);
-    }
-    const Results remote = Evaluate([&](const auto& key) { return Sender(key, false); }, false);
-    if (local.fields != remote.fields) {
-      Emit("senders", "  clients: [\"127.0.0.0/8\", \"::1\"]\n", local);
-      if (settings_.Lists(kClients, "permit_sasl_authenticated"))
-        Emit("senders", PostfixRuleLine("users", "*"), local);
-      if (settings_.Value(kClients).find(':') != std::string::npos) {
-        context_.notes.NotPossible(
-            settings_.At(kClients),
-            "its tables are not imported: add their networks to the rules without envelope_only");
-      }
-    }
-    Emit("senders", "", remote);
+  // A rule for anna@ also takes anna+news@, and gives both the same result.
+  void TellExtension(const FieldsOfKey& fields_of, const std::string& key,
+                     const std::string& fields, std::vector<std::string_view> used) {
+    if (delimiters_.empty() || LocalPartOfKey(key).find_first_of(delimiters_) != std::string::npos)
+      return;
+    std::string extended = key;
+    extended.insert(key.rfind('@'), format("{}extension", delimiters_.front()));
+    used_.clear();
+    if (fields_of(extended) == AppliedTo(extended, fields)) return;
+    if (used.empty()) used = used_;
+    if (used.empty()) return;
+    context_.notes.NotPossible(
+        settings_.At(used.front()),
+        format("converted except for address extensions: user{}tag gets the same result as user",
+               delimiters_.front()));
   }
 
-  Results Evaluate(const std::function<std::string(const std::string&)>& fields_of,
-                   bool by_recipient) {
-    Results results;
+  PostfixResults Evaluate(const FieldsOfKey& fields_of, bool by_recipient) {
+    PostfixResults results;
     for (const std::string& key : keys_) {
       const std::string domain = key.ends_with('@') ? "*" : DomainOfKey(key);
       used_.clear();
@@ -314,14 +394,16 @@ class MapConverter {
       if (!LocalPartOfKey(key).empty()) {
         // An address that only follows its domain to another one needs no rule of its own.
         std::string wider = fields_of(domain);
-        if (fields == absl::StrReplaceAll(wider, {{"\"@", "\"" + LocalPartOfKey(key)}}))
-          fields = std::move(wider);
+        if (fields == AppliedTo(key, wider)) fields = std::move(wider);
+        TellExtension(fields_of, key, fields, used);
       }
       results.fields[key] = fields;
       if (fields.empty() || used.empty()) continue;
       results.sources.emplace(fields, used.front());
+      has_effect_ = true;
       const bool is_wide = domain == "*" || domain.starts_with('.');
-      if (!has_incoming_ || (by_recipient && !is_wide && classes_.Find(domain).of == nullptr))
+      if (!inputs_.has_incoming ||
+          (by_recipient && !is_wide && inputs_.classes.Find(domain).of == nullptr))
         continue;
       for (const std::string_view name : used) {
         context_.notes.NotPossible(settings_.At(name), kPostfixOnlyOwnClients);
@@ -330,7 +412,7 @@ class MapConverter {
     return results;
   }
 
-  void Emit(std::string_view field, const std::string& clients, const Results& results) {
+  void Emit(std::string_view field, const PostfixResults& results) {
     if (results.sources.empty()) return;
     const PostfixEntry first = settings_.At(results.sources.begin()->second);
     for (const auto& [fields, keys] : rules_.Group(results.fields, first)) {
@@ -340,22 +422,16 @@ class MapConverter {
         rules_.Hold(from, keys,
                     "an entry leads to a command, a file, a relocated user or too many aliases");
       } else {
-        rules_.Add(from, format("{}{}{}", clients, PostfixKeyLines(field, keys), fields),
+        rules_.Add(from, PostfixKeyLines(field, keys) + fields,
                    fields.starts_with("  redirect_to") ? keys : PostfixKeys());
       }
-    }
-    if (settings_.Lists("receive_override_options", "no_address_mappings")) {
-      context_.notes.NotPossible(settings_.At("receive_override_options"),
-                                 "the rules from address maps apply on every listener");
     }
   }
 
   const PostfixContext& context_;
   const PostfixSettings& settings_;
-  const PostfixClasses& classes_;
+  const PostfixMapInputs& inputs_;
   PostfixMailRules& rules_;
-  const std::string postmaster_;
-  const bool has_incoming_;
   const std::string hostname_;
   const std::string origin_;
   const std::string delimiters_;
@@ -365,19 +441,20 @@ class MapConverter {
   std::set<std::string> new_domains_;    // Results that keep the local part.
   std::set<std::string> unmasqueraded_;  // "root@".
   std::vector<std::string_view> used_;   // The maps that matched the key being evaluated.
+  bool has_effect_ = false;
 };
 
 }  // namespace
 
-void ConvertPostfixMaps(const PostfixContext& context, const PostfixClasses& classes,
-                        const std::string& postmaster, bool has_incoming, PostfixMailRules* rules) {
+void ConvertPostfixMaps(const PostfixContext& context, const PostfixMapInputs& inputs,
+                        PostfixMailRules* rules) {
   for (const std::string_view name :
-       {"canonical_classes", "local_header_rewrite_clients", "masquerade_classes",
-        "masquerade_domains", "recipient_canonical_classes", "sender_canonical_classes",
+       {"canonical_classes", "masquerade_classes", "masquerade_domains",
+        "propagate_unmatched_extensions", "recipient_canonical_classes", "sender_canonical_classes",
         "virtual_maps"}) {
     context.Take(name);
   }
-  MapConverter(context, classes, postmaster, has_incoming, rules).Convert();
+  MapConverter(context, inputs, rules).Convert();
 }
 
 }  // namespace holdfast::cli

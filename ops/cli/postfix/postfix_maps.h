@@ -6,15 +6,25 @@
 // Limits:  an address that needs over 100 alias lookups is held.
 #pragma once
 
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "ops/cli/postfix/postfix_classes.h"
+#include "ops/cli/postfix/postfix_headers.h"
 #include "ops/cli/postfix/postfix_rules.h"
 
 namespace holdfast::cli {
 
-// `has_incoming`: Postfix accepted mail from untrusted clients, which rules do not cover.
-void ConvertPostfixMaps(const PostfixContext& context, const PostfixClasses& classes,
-                        const std::string& postmaster, bool has_incoming, PostfixMailRules* rules);
+struct PostfixMapInputs {
+  const PostfixClasses& classes;
+  const std::vector<PostfixServer>& servers;
+  std::string postmaster;
+  std::optional<PostfixNewFrom> from;
+  bool has_incoming;  // Postfix accepted mail from untrusted clients, which rules do not cover.
+};
+
+void ConvertPostfixMaps(const PostfixContext& context, const PostfixMapInputs& inputs,
+                        PostfixMailRules* rules);
 
 }  // namespace holdfast::cli

@@ -86,13 +86,12 @@ constexpr Group kGroups[] = {
      "virtual_delivery_status_filter virtual_gid_maps virtual_mailbox_base "
      "virtual_mailbox_limit virtual_mailbox_lock virtual_minimum_uid virtual_uid_maps"},
     {PostfixVerdict::kNoMeaning, "rules have no such option",
-     "allow_untrusted_routing append_at_myorigin domain_to_ascii "
+     "allow_untrusted_routing domain_to_ascii "
      "empty_address_default_transport_maps_lookup_key "
      "empty_address_local_login_sender_maps_lookup_key empty_address_recipient "
      "empty_address_relayhost_maps_lookup_key enable_original_recipient "
      "header_address_token_limit "
-     "propagate_unmatched_extensions "
-     "relocated_prefix_enable remote_header_rewrite_domain resolve_dequoted_address "
+     "relocated_prefix_enable resolve_dequoted_address "
      "resolve_null_domain resolve_numeric_domain swap_bangpath "
      "virtual_alias_address_length_limit virtual_alias_expansion_limit "
      "virtual_alias_recursion_limit"},
@@ -268,7 +267,7 @@ constexpr Group kGroups[] = {
      "enable_idna2003_compatibility enable_threaded_bounces force_mime_input_conversion "
      "header_from_format header_size_limit hopcount_limit ignore_mx_lookup_error "
      "ignore_srv_lookup_error initial_destination_concurrency line_length_limit "
-     "message_drop_headers mime_boundary_length_limit mime_nesting_limit "
+     "mime_boundary_length_limit mime_nesting_limit "
      "non_empty_end_of_header_action queue_run_delay smtp_address_preference "
      "smtp_address_verify_target smtp_always_send_ehlo smtp_balance_inet_protocols "
      "smtp_bind_address_enforce smtp_cname_overrides_servername smtp_connect_timeout "

@@ -42,9 +42,6 @@ constexpr std::pair<std::string_view, RuleKind> kEvaluated[] = {
     {"defer_unauth_destination", RuleKind::kRejectOtherDomain},
     {"reject_plaintext_session", RuleKind::kRejectPlaintext},
     {"reject_unverified_recipient", RuleKind::kVerifyRecipient},
-    // Untrusted clients can send only to the relay domains.
-    {"reject_non_fqdn_recipient", RuleKind::kSkip},
-    {"reject_unknown_recipient_domain", RuleKind::kSkip},
     // A node makes these checks by itself.
     {"reject_unlisted_recipient", RuleKind::kSkip},
     {"check_recipient_maps", RuleKind::kSkip},
@@ -224,6 +221,11 @@ class RuleCompiler {
     for (const NameRestriction& known : kNameRestrictions) {
       if (word == known.word) return Requirement(known);
     }
+    if (word == "reject_non_fqdn_recipient" || word == "reject_unknown_recipient_domain") {
+      PostfixRule rule;  // Untrusted clients can send only to the relay domains.
+      rule.checks_name = Sees("recipients");
+      return rule;
+    }
     if (word == "check_relay_domains") {
       Missing("check_relay_domains for the client's host name");
       return List("permit_auth_destination, reject_unauth_destination");
@@ -295,6 +297,7 @@ class RuleCompiler {
   PostfixRule Requirement(const NameRestriction& known) const {
     PostfixRule rule = RuleOf(Sees(known.field) ? RuleKind::kRequirement : RuleKind::kSkip);
     rule.text = known.requirement;
+    rule.checks_name = Sees(known.field);
     rule.defers = IsTemporary(known.code_setting);
     return rule;
   }
@@ -319,6 +322,7 @@ class RuleCompiler {
     }
     if (!Sees(rule.field)) return RuleOf(RuleKind::kSkip);
     if (!tables.lost.empty()) Missing(format("the complex patterns of {}", text));
+    context_.TellNarrowed(setting_, tables);
     rule.text = text;
     rule.at = context_.settings.At(setting_);
     ReadRows(tables, &rule);
@@ -632,6 +636,7 @@ PostfixOutcome PostfixRestrictions::Outcome(const PostfixRequest& request) const
         outcome.actions.erase(std::exchange(redirect, rule->action));
       if (!rule->action.empty()) outcome.actions.emplace(rule->action, list.at);
       if (!rule->unknown.empty()) outcome.incomplete.emplace_back(rule, list.at);
+      if (rule->checks_name) outcome.unchecked.push_back(list.at);
     }
   }
   return outcome;

@@ -61,6 +61,7 @@ struct PostfixRule {
   // For kReject the reply, for kRequirement its name in the policy, for a table the restriction.
   std::string text;
   bool defers = false;        // It rejects with 4xx.
+  bool checks_name = false;   // Of a host or domain, by its syntax or in DNS.
   bool hides_permit = false;  // A part that is not imported may permit mail.
   // PREPEND, BCC, REDIRECT, HOLD or DISCARD with its text. `kind` is for untrusted clients.
   std::string action;
@@ -82,6 +83,7 @@ struct PostfixOutcome {
   bool is_refused = false;
   std::map<std::string, PostfixEntry> actions;                          // As in an access table.
   std::vector<std::pair<const PostfixRule*, PostfixEntry>> incomplete;  // Tables with `unknown`.
+  std::vector<PostfixEntry> unchecked = {};  // Lists with a check of names, which no rule can make.
 };
 
 class PostfixRestrictions {

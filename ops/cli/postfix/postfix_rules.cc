@@ -74,6 +74,25 @@ std::string PostfixActionLine(std::string_view action) {
   return "";
 }
 
+void TellUnmappedPostfixAction(const PostfixContext& context, const PostfixEntry& from,
+                               std::string_view action) {
+  const std::string word = PostfixActionWord(action);
+  if (word != "redirect" && word != "bcc") return;
+  const auto tell = [&](std::string_view name, std::string_view text) {
+    if (context.settings.Value(name).empty()) return;
+    context.notes.NotPossible(from, format("{} {} `{}`", name, text, action));
+  };
+  tell("smtp_generic_maps", "is not applied to");
+  if (word == "bcc") {
+    for (const char* const name :
+         {"canonical_maps", "recipient_canonical_maps", "virtual_alias_maps"})
+      tell(name, "is not applied to");
+  } else {
+    for (const char* const name : {"always_bcc", "sender_bcc_maps", "recipient_bcc_maps"})
+      tell(name, "makes its copies despite");
+  }
+}
+
 std::map<std::string, PostfixKeys> PostfixMailRules::Group(
     std::map<std::string, std::string> results, const PostfixEntry& from) const {
   const std::string delimiters = context_.settings.Value("recipient_delimiter");

@@ -35,6 +35,9 @@ std::string PostfixActionWord(std::string_view action);
 std::string PostfixActionText(std::string_view action);
 // The line of a rule for PREPEND, REDIRECT or BCC. Empty for other actions.
 std::string PostfixActionLine(std::string_view action);
+// Reports the maps that Postfix applied to the address of a REDIRECT or BCC.
+void TellUnmappedPostfixAction(const PostfixContext& context, const PostfixEntry& from,
+                               std::string_view action);
 
 class PostfixMailRules {
  public:

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "node/config/network_address.h"
 #include "ops/cli/postfix/postfix_context.h"
 
 namespace holdfast::cli {
@@ -22,6 +23,7 @@ struct PostfixServer {
   bool accepts_users = false;      // After SMTP AUTH, for any domain.
   bool requires_auth = false;      // It refuses every client that has not authenticated.
   std::vector<std::string> mynetworks = {};
+  std::vector<node::Network> trusted = {};  // Those that can reach it.
 };
 
 // Without a master.cf there is one server, on port 25.

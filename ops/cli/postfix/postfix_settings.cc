@@ -18,6 +18,7 @@ constexpr int kReferencesMax = 10000;
 // Defaults of settings that others refer to, or that affect mail even if they are not given.
 constexpr std::pair<std::string_view, std::string_view> kDefaults[] = {
     {"alias_maps", "hash:/etc/aliases"},
+    {"append_dot_mydomain", "${{$compatibility_level} <level {1} ? {yes} : {no}}"},
     {"compatibility_level", "0"},
     {"data_directory", "/var/lib/postfix"},
     {"default_database_type", "hash"},
@@ -25,9 +26,11 @@ constexpr std::pair<std::string_view, std::string_view> kDefaults[] = {
     {"inet_interfaces", "all"},
     {"inet_protocols", "all"},
     {"lmtp_tcp_port", "24"},
+    {"local_header_rewrite_clients", "permit_inet_interfaces"},
     {"local_recipient_maps", "proxy:unix:passwd.byname $alias_maps"},
     {"local_transport", "local:$myhostname"},
     {"masquerade_classes", "envelope_sender, header_sender, header_recipient"},
+    {"message_drop_headers", "bcc, content-length, resent-bcc, return-path"},
     {"message_size_limit", "10240000"},
     {"mydestination", "$myhostname, localhost.$mydomain, localhost"},
     {"mynetworks_style", "${{$compatibility_level} <level {2} ? {subnet} : {host}}"},
@@ -35,6 +38,7 @@ constexpr std::pair<std::string_view, std::string_view> kDefaults[] = {
     {"parent_domain_matches_subdomains",
      "debug_peer_list,fast_flush_domains,mynetworks,permit_mx_backup_networks,"
      "qmqpd_authorized_clients,relay_domains,smtpd_access_maps"},
+    {"propagate_unmatched_extensions", "canonical, virtual"},
     {"queue_directory", "/var/spool/postfix"},
     {"relay_domains", "${{$compatibility_level} <level {2} ? {$mydestination} : {}}"},
     {"relay_transport", "relay"},

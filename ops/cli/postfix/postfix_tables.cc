@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "node/config/sender_key.h"
+#include "smtp/mime/address_list.h"
 
 namespace holdfast::cli {
 namespace {
@@ -31,6 +32,39 @@ bool ReadExpression(std::string_view line, std::string* pattern, std::string* re
   const size_t flags = std::min(line.find_first_of(" \t"), line.size());
   *result = Trimmed(line.substr(flags));
   return true;
+}
+
+// What the author of "@nas.example" means: "@nas\.example$". "@nas" is a prefix, and stays.
+std::string NarrowedPattern(const std::string& pattern) {
+  const auto is_alnum = [&](size_t i) {
+    return i < pattern.size() && absl::ascii_isalnum(static_cast<unsigned char>(pattern[i]));
+  };
+  const size_t at = pattern.rfind('@');
+  if (at == std::string::npos) return pattern;
+  std::string narrow = is_alnum(0) ? "^" : "";
+  for (size_t i = 0; i < pattern.size(); ++i) {
+    if (pattern[i] == '.' && i > 0 && is_alnum(i - 1) && is_alnum(i + 1)) narrow += '\\';
+    narrow += pattern[i];
+  }
+  if (is_alnum(pattern.size() - 1) && pattern.find('.', at) != std::string::npos) narrow += '$';
+  return narrow;
+}
+
+// "$1@example.com" becomes "@example.com" if the first group is the local part.
+void SimplifyGroup(std::string* pattern, std::string* result) {
+  const size_t begin = pattern->starts_with('^') ? 1 : 0;
+  const size_t reference = result->starts_with("${1}") ? 4 : result->starts_with("$1") ? 2 : 0;
+  for (const std::string_view any : {".*", ".+", "[^@]+", "[^@]*"}) {
+    const std::string group = format("({})@", any);
+    if (pattern->substr(begin).starts_with(format("({}@)", any))) {
+      pattern->replace(begin, group.size(), group);
+      if (reference > 0) result->insert(reference, "@");
+    }
+    if (pattern->substr(begin).starts_with(group) && result->substr(reference).starts_with('@')) {
+      result->erase(0, reference);
+      return;
+    }
+  }
 }
 
 class Reader {
@@ -66,7 +100,7 @@ class Reader {
       if (word == "if") ++conditions;
       const bool is_conditional = conditions > 0;
       if (word == "endif" && is_conditional) --conditions;
-      if (is_conditional || (is_expression && !Expression(&entry))) {
+      if (is_conditional || (is_expression && !Expression(&entry, tables))) {
         if (is_expression) SplitAtResult(&entry);
         tables->lost.push_back(std::move(entry));
         continue;
@@ -96,20 +130,24 @@ class Reader {
     ReadExpression(line.substr(line.starts_with('!') ? 1 : 0), &pattern, &entry->value);
   }
 
-  bool Expression(PostfixEntry* entry) const {
+  bool Expression(PostfixEntry* entry, PostfixTables* tables) const {
     const std::string line = format("{} {}", entry->name, entry->value);
     std::string pattern;
     std::string result;
     if (!ReadExpression(line, &pattern, &result)) return false;
-    const std::string name = keeps_expressions_ ? pattern : AddressOfPostfixPattern(pattern);
-    // "$1" in the result stands for a part of the key. In "$1@example.com" it is the local part.
-    if (name.starts_with('@') && (result.starts_with("$1@") || result.starts_with("${1}@"))) {
-      result.erase(0, result.find('@'));
+    if (keeps_expressions_) {
+      entry->name = pattern;
+      entry->value = result;
+      return true;
     }
-    if (!keeps_expressions_ && (name.empty() || result.find('$') != std::string::npos))
-      return false;
-    entry->name = name;
+    SimplifyGroup(&pattern, &result);
+    const std::string exact = AddressOfPostfixPattern(pattern);
+    const std::string name =
+        exact.empty() ? AddressOfPostfixPattern(NarrowedPattern(pattern)) : exact;
+    if (name.empty() || result.find('$') != std::string::npos) return false;
+    entry->name = LowerAscii(name);
     entry->value = result;
+    if (exact.empty()) tables->narrowed.push_back(*entry);
     return true;
   }
 
@@ -126,6 +164,23 @@ bool IsTable(std::string_view word) {
 }
 
 }  // namespace
+
+std::vector<std::string> ReadPostfixTargets(const std::string& result) {
+  std::vector<std::string> words = SplitPostfixList(result);
+  const auto is_special = [](std::string_view word) {
+    return word.substr(word.starts_with('"') ? 1 : 0).find_first_of("|/:\\@") == 0;
+  };
+  // Postfix takes "root admin" as two accounts, where a header field would have a person's name.
+  if (result.find_first_of("<(\"") == std::string::npos ||
+      (result.find('<') == std::string::npos && std::ranges::any_of(words, is_special))) {
+    return words;
+  }
+  const smtp::AddressList list = smtp::ReadAddressList(result);
+  if (list.addresses.empty() || !list.odd.empty() || is_special(result)) return {result};
+  words.clear();
+  for (const smtp::ListedAddress& one : list.addresses) words.push_back(one.address);
+  return words;
+}
 
 std::string AddressOfPostfixPattern(std::string_view pattern) {
   if (pattern == "^") return "*";

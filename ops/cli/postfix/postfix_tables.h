@@ -28,7 +28,13 @@ struct PostfixTables {
   std::vector<std::string> problems;
   // Lines that cannot be imported, such as complex regular expressions.
   std::vector<PostfixEntry> lost;
+  // Those of `entries` whose expression matches more, for lack of an anchor or of a backslash.
+  std::vector<PostfixEntry> narrowed;
 };
+
+// The addresses in a map's result, without display names and comments. "@example.com", commands,
+// files and a result that cannot be read stay as they are.
+std::vector<std::string> ReadPostfixTargets(const std::string& result);
 
 PostfixTables ReadPostfixTables(std::string_view value, const ReadPostfixFile& read);
 // The same for a list of patterns that may include tables and files, like mynetworks and

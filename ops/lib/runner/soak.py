@@ -91,6 +91,7 @@ def all_parts(minutes: int, rounds: int, labels: list[str]) -> list[Part]:
         script("testssl.sh", "interop/testssl.py"),
         script("ClamAV", "interop/milter_clamav.py"),
         script("DKIM rotation", "interop/dkim_rotation.py --domains 2000 --wait 1"),
+        script("addresses as in Postfix", f"interop/postfix_addresses.py --count 500 --seed {fresh}"),
         script("import from Postfix", f"interop/postfix_differential.py --count 1000 --seed {fresh}"),
         script("backup MX", "backup_mx/backup_mx_scenario.py --domains 10000 --messages 100000"),
         script("mixed receivers", f"backup_mx/mixed_receivers.py --only 'like Postfix' --seeds 100 --seed {fresh}"),

@@ -43,6 +43,7 @@ class Mail:
     sender: str = "root@nas.corp.test"
     client: str = CLIENT
     login: str = ""  # "plain text" or "TLSv1".
+    author: str = ""  # In From, if it is not the sender.
 
 
 @dataclasses.dataclass
@@ -58,6 +59,28 @@ CASES = (
                                    "local_header_rewrite_clients": "static:all"}, "From NAS relay@corp.test"),
     Case("M2 generic map", {"smtp_generic_maps": "texthash:<@nas.corp.test relay@corp.test>"},
          "From NAS relay@corp.test", (Mail(), Mail("root@nas.corp.test", "app@corp.test"))),
+    Case("a map takes each address on its own", {"smtp_generic_maps": "texthash:<@nas.corp.test relay@corp.test>"},
+         "From NAS billing@corp.test",
+         (Mail(author="billing@corp.test"), Mail(sender="app@corp.test", author="root@nas.corp.test"))),
+    Case("masquerading leaves other domains alone",
+         {"masquerade_domains": "corp.test", "local_header_rewrite_clients": "static:all"},
+         "From NAS orders@brand.test",
+         (Mail(author="orders@brand.test"), Mail(sender="app@brand.test", author="root@nas.corp.test"))),
+    Case("a result with a name", {"sender_canonical_maps": 'regexp:</.*/ "Alerts" <relay@corp.test>>'},
+         "MAIL FROM relay@corp.test", (Mail(), Mail(client="127.0.0.1"))),
+    Case("From is replaced", {"sender_canonical_maps": "regexp:</.+/ relay@corp.test>",
+                              "smtp_header_checks": "regexp:</^From:.*/ REPLACE From: Alerts <relay@corp.test>>"},
+         "From Alerts relay@corp.test", (Mail(), Mail(client="127.0.0.1"))),
+    Case("permitted senders",
+         {"smtpd_client_restrictions": "permit_mynetworks, reject", "smtpd_relay_restrictions": "permit",
+          "smtpd_recipient_restrictions": "check_sender_access texthash:<corp.test OK>, reject"},
+         "at first | jane@far.test refused", (Mail(), Mail(sender="app@brand.test"), Mail(client="203.0.113.9"))),
+    Case("an expression without its end", {"recipient_canonical_maps": r"regexp:</.+@nas\.lan\.test/ ops@corp.test>"},
+         "ops@corp.test at", (Mail("root@nas.lan.test"), Mail())),
+    Case("maps that undo each other",
+         {"sender_canonical_maps": "texthash:<@nas.corp.test @corp.test>",
+          "smtp_generic_maps": "texthash:<@corp.test @nas.corp.test; @nas.corp.test relay@brand.test>"},
+         "From NAS relay@brand.test", (Mail(), Mail(client="127.0.0.1"))),
     Case("P1 permitted recipients",
          {"smtpd_recipient_restrictions": "check_recipient_access texthash:<corp.test OK>, reject"},
          "jane@far.test refused", (Mail("bob@corp.test jane@far.test"), Mail("bob@corp.test", client="203.0.113.9"))),
@@ -112,7 +135,7 @@ def files_of(world, case):
         files[name] = found[1].replace("; ", "\n") + "\n"
         return f":$config_directory/{name}"
 
-    main = {name: re.sub(r":<(.*?)>", table, value) for name, value in case.main.items()}
+    main = {name: re.sub(r":<((?:<.*?>|.)*?)>", table, value) for name, value in case.main.items()}
     return {"main.cf": Configuration(MAIN | main, {}, {}, {}, []).main_text(world.settings), **files,
             "master.cf": postfix.MASTER.replace("127.0.0.1:{port}", str(PORT)) + "local unix - n n - - local\n"}
 
@@ -136,7 +159,8 @@ def send(mail):
         try:
             refused = client.sendmail(mail.sender, mail.to.split(), (
                 "Received: from inner.test by nas.test; Thu, 1 Jan 2026 00:00:00 +0000\r\nX-Mailer: NAS\r\n"
-                f"From: NAS <{mail.sender or 'daemon@far.test'}>\r\nSubject: Report\r\n\r\nHello.\r\n"))
+                f"From: NAS <{mail.author or mail.sender or 'daemon@far.test'}>\r\n"
+                "Subject: Report\r\n\r\nHello.\r\n"))
         except (smtplib.SMTPRecipientsRefused, smtplib.SMTPSenderRefused):
             refused = mail.to.split()
         return said + [f"{to} refused" for to in refused]
@@ -147,7 +171,7 @@ def describe(mail, taken):
     message, sender = email.message_from_bytes(taken.content), scripted_smtp.path_of(taken.mail)
     author = " ".join(email.utils.parseaddr(message["From"]))
     changes = [f"MAIL FROM {sender}"] * (sender != mail.sender) + [f"From {author}"] * (author != f"NAS {mail.sender}")
-    changes += [f"X-Tag {value}" for value in message.get_all("X-Tag", [])]
+    changes += [f"{name} {value}" for name in ("X-Tag", "Reply-To") for value in message.get_all(name, [])]
     changes += [f"without {word}" for word in ("X-Mailer", "inner.test", "client.test", mail.client)
                 if word.encode() not in taken.content]
     return "".join(f", {change}" for change in changes)

@@ -115,16 +115,22 @@ def private_world(more_names: dict[str, dns_responder.Answer]) -> Iterator[World
         yield World(folder, old, settings, arrivals)
 
 
+def run_import(world: World, policy: pathlib.Path, *options: str) -> list[dict]:
+    """Replaces that file, and returns the NOT POSSIBLE lines."""
+    policy.unlink(missing_ok=True)
+    report = json.loads(tools.run_client([
+        harness.find_binary("ops/cli/holdfast"), "--output", "json", "import", "postfix",
+        str(world.old.directory / "config"), "--out", str(policy), *options]))
+    return [setting for setting in report["settings"] if setting["outcome"] == "NOT_POSSIBLE"]
+
+
 @contextlib.contextmanager
 def imported_node(world: World, postmaster: str) -> Iterator[tuple[harness.Node, list[dict], str]]:
     """A running node with the configuration of the stopped Postfix, the NOT POSSIBLE lines, and the imported files."""
     with harness.Node(harness.NodeOptions()) as node:
         policy, imported, secrets = (node.directory / name for name in ("policy.textproto", "imported", "secrets"))
-        policy.unlink()
-        report = json.loads(tools.run_client([
-            harness.find_binary("ops/cli/holdfast"), "--output", "json", "import", "postfix",
-            str(world.old.directory / "config"), "--out", str(policy), "--node-file", str(imported), "--secrets",
-            str(secrets), "--postmaster", postmaster]))
+        lost = run_import(world, policy, "--node-file", str(imported), "--secrets", str(secrets),
+                          "--postmaster", postmaster)
         own = re.sub(r"^(data_dir|user|policy_file|secrets_key_file):.*\n", "", imported.read_text(), flags=re.M)
         for_tests = re.sub(r"^(listeners|sessions) .*\n", "", node.config.read_text(), flags=re.M)
         node.config.write_text(f'{for_tests}{own}secrets_key_file: "{world.folder}/secrets.key"\n'
@@ -132,5 +138,4 @@ def imported_node(world: World, postmaster: str) -> Iterator[tuple[harness.Node,
         node.start()
         for secret in secrets.iterdir():
             node.cli("secret", "set", secret.name, input_text=secret.read_text())
-        lost = [setting for setting in report["settings"] if setting["outcome"] == "NOT_POSSIBLE"]
         yield node, lost, policy.read_text() + own
