@@ -1,5 +1,6 @@
 #include "node/admin_services.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -24,6 +25,7 @@
 #include "node/common/cluster_health.h"
 #include "node/common/version.h"
 #include "node/http/monitor/admin_json.h"
+#include "node/http/monitor/page_visit.h"
 #include "node/outbound/delivery/dnssec_status.h"
 #include "node/replication/groups/fresh_rows.h"
 #include "node/replication/peers/member_ports.h"
@@ -252,6 +254,27 @@ void AdminServices::AddDoctor() {
   services_.push_back(MakeDoctorService(*doctor_));
 }
 
+std::string AdminServices::OwnConsoleUrl() const {
+  if (!settings_.console) return "";
+  const ConsoleSettings& console = *settings_.console;
+  const std::string_view authority = AuthorityOfUrl(console_url_);
+  const std::string port = format(":{}", console.address.port);
+  const bool has_same_port =
+      authority.ends_with(port) || (port == ":443" && HostOfAuthority(authority) == authority);
+  const bool is_direct = has_same_port && HostOfAuthority(authority) != "localhost" &&
+                         !console.address.IsLoopback() && console.proxy_from.empty() &&
+                         console.forwarded_from.empty() && !console.sso;
+  const bool is_shared = std::ranges::any_of(node_.room.beats().All(), [this](const auto& one) {
+    return one.second.beat.ports().console_url() == console_url_;
+  });
+  const bool is_covered = std::ranges::any_of(
+      node_.certificates.Served(settings_.hostname), [this](const PresentedCertificate& one) {
+        return one.use == "console" && one.facts && one.facts->Covers(settings_.hostname);
+      });
+  return is_direct && is_shared && is_covered ? format("https://{}{}/", settings_.hostname, port)
+                                              : console_url_;
+}
+
 void AdminServices::AddAccounts() {
   const auto requires_totp = [this] {
     return state_.policy.Current()->settings().console_requires_totp;
@@ -265,8 +288,9 @@ void AdminServices::AddAccounts() {
     return sessions->Authenticate(request);
   };
   const ConsoleAddresses addresses{settings_.hostname, console_url_, http_address_};
-  services_.push_back(MakeSessionService(
-      {sessions, *node_.records, node_.logins.guard(), clock_, addresses, MakeAuthorizer()}));
+  services_.push_back(
+      MakeSessionService({sessions, *node_.records, node_.logins.guard(), clock_, addresses,
+                          MakeAuthorizer(), [this] { return OwnConsoleUrl(); }}));
   services_.push_back(
       MakeAccountService({node_.env(), *node_.records, node_.room, addresses, requires_totp}));
 }

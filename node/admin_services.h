@@ -63,6 +63,8 @@ class AdminServices {
   std::string StatusJson();
   void AddMetrics();
   void AddServices();
+  // `console_url_`, with this node's name in place of a shared one if a browser can use that.
+  std::string OwnConsoleUrl() const;
   void AddAccounts();
   void AddBackups(const MaintenanceParts& maintenance);
   void AddDoctor();

@@ -2,8 +2,11 @@
 
 #include <sched.h>
 #include <signal.h>
+#include <unistd.h>
 
 #include <atomic>
+#include <cerrno>
+#include <cstdio>
 #include <memory>
 
 #include <filesystem>
@@ -18,6 +21,7 @@
 #include "node/config/process.h"
 #include "node/node.h"
 #include "node/open_files.h"
+#include "node/standalone.h"
 
 namespace holdfast::node {
 namespace {
@@ -68,6 +72,13 @@ void StartLog(const NodeSettings& settings) {
   ConfigureLog({.level = settings.log_level,
                 .format = settings.log_format,
                 .node = std::to_string(settings.node_id.value())});
+}
+
+void GreetOnTerminal(const NodeSettings& settings) {
+  if (isatty(STDERR_FILENO) == 0) return;
+  std::fputs(StandaloneBanner(settings, program_invocation_name).c_str(), stderr);
+  // The steps of the start would scroll it away. Node::Start() restores the level.
+  SetLogLevel(LogLevel::kWarn);
 }
 
 void LogWarnings(const ConfigResult<NodeSettings>& config, const std::string& config_file) {
@@ -137,18 +148,19 @@ absl::Status TakeDataDirectory(const NodeSettings& settings) {
 int RunNode(const ConfigResult<NodeSettings>& config, const std::string& config_text,
             const std::string& config_file, LevelRange levels,
             std::span<const ConsoleFile> console_files) {
-  const NodeSettings& settings = config.settings;
+  const NodeSettings settings =
+      config_file.empty() ? AsStandalone(config.settings) : config.settings;
   const sigset_t signals = BlockSignals();
   LetThreadsFinishFirst();
   SetPrivateFileModes();
   StartLog(settings);
+  const absl::Status can_listen = CheckListenAddresses(settings, nullptr);
+  if (can_listen.ok() && config_file.empty()) GreetOnTerminal(settings);
   LogWarnings(config, config_file);
   LogMemoryBudgets(settings);
   RaiseOpenFilesLimit();
   // An address may appear, or a port become free, so the supervisor must try again.
-  if (absl::Status status = CheckListenAddresses(settings, nullptr); !status.ok()) {
-    return Refuse(kFatal, status);
-  }
+  if (!can_listen.ok()) return Refuse(kFatal, can_listen);
   std::atomic<int> exit_code{0};
   const auto end_with = [&exit_code](int code) {
     return [&exit_code, code] {

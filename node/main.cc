@@ -21,7 +21,8 @@
 namespace {
 
 constexpr char kExamples[] = R"(Examples:
-  holdfastd             a one-node cluster in ./holdfast-data, SMTP on 127.0.0.1:2525
+  holdfastd             a one-node cluster in ./holdfast-data, SMTP on 127.0.0.1:2525;
+                        it creates its secrets key in ./holdfast-secrets.key
   holdfastd --config /etc/holdfast/node.textproto
   holdfastd --config node.textproto --check
 

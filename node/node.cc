@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/random.h"
 #include "node/admin/core/peer_findings.h"
+#include "node/admin/maintenance/member_records.h"
 #include "node/common/guarded_clock.h"
 #include "node/common/member_settings.h"
 #include "node/config/listen_check.h"
@@ -31,6 +32,7 @@
 #include "node/runtime/store/amnesia.h"
 #include "node/runtime/store/disk_probe.h"
 #include "node/runtime/store/divergence_file.h"
+#include "node/standalone.h"
 #include "queue/state/rows.h"
 
 namespace holdfast::node {
@@ -331,7 +333,8 @@ absl::Status Node::Impl::MakeServices() {
   node_.cluster = std::make_unique<ClusterVerbs>(ClusterVerbs::Parts{
       env, node_.relay->cluster(), node_.room, *node_.store, node_.relay->queues(),
       settings_.timing.drain_deadline, [this](bool paused) { node_.listener->SetPaused(paused); },
-      [this] { return node_.listener->sessions(); }, admin_port(), PortsOf(settings_)});
+      [this] { return node_.listener->sessions(); }, admin_port(), PortsOf(settings_),
+      [this](uint64_t id) { return StoredHostnameOf(*state_.records.Current(), id); }});
   node_.shutdown.Add(StopPhase::kAnnounce, [this] { node_.cluster->SetStopping(); });
   bulk_.Start();
   return absl::OkStatus();
@@ -551,6 +554,12 @@ absl::Status Node::Impl::Start(const std::function<bool()>& give_up) {
     RecordDamage(settings_.data_dir, std::string(Message(started)));
   if (!started.ok()) return store_wait_.RestartAfter(started);
   HOLDFAST_RETURN_IF_ERROR(WaitForLeadership());
+  if (node_.process.config_file.empty() && node_.room.alone()) {
+    SetLogLevel(settings_.log_level);
+    // As the leader it has applied its whole log, and no client can store a secret yet.
+    if (std::ranges::none_of(node_.records->Current()->All(), RecordStore::HasSecret))
+      CreateStandaloneKey(settings_);
+  }
   admin_.Start(bulk_);
   node_.early->LeaveSocket();
   HOLDFAST_RETURN_IF_ERROR(OfGrpcServer(admin_.ServeGrpc()));

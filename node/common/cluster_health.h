@@ -17,6 +17,11 @@ namespace holdfast::node {
 // The feature level from which a replicated lock allows only one restart at a time.
 inline constexpr uint32_t kRestartLockLevel = 3;
 
+// The token with which a node takes that lock when NodeMaintain restarts it.
+inline std::string OwnRestartToken(uint64_t node) {
+  return "restart of node " + std::to_string(node);
+}
+
 // Whether the member responds and makes progress.
 bool Replicates(const admin::ClusterMember& member);
 

@@ -14,13 +14,14 @@ namespace {
 
 constexpr size_t kActionTextMax = 1000;
 
-void PrintAutomaticActions(const admin::ActionListResponse& list, std::ostream& out) {
+void PrintAutomaticActions(const admin::ActionListResponse& list, const NodeNames& names,
+                           std::ostream& out) {
   if (list.actions().empty()) out << "No automatic action is in force.\n";
   for (const admin::AutomaticAction& one : list.actions()) {
     if (&one != &list.actions(0)) out << '\n';
     out << format("{}: {}\n  since       {}\n  evidence    {}\n", Shown(one.kind()),
-                  Shown(one.subject(), kActionTextMax), TimeText(one.since()),
-                  Shown(one.evidence(), kActionTextMax));
+                  Shown(names.In(one.subject()), kActionTextMax), TimeText(one.since()),
+                  Shown(names.In(one.evidence()), kActionTextMax));
     if (one.has_next_trial()) {
       const bool is_due = absl::FromUnixSeconds(one.next_trial().seconds()) <= absl::Now();
       out << format("  next trial  {}\n",
@@ -47,7 +48,7 @@ void AddAutomaticActions(CLI::App& app, Session& session) {
       return;
     }
     if (session.json()) return session.PrintJson(response);
-    PrintAutomaticActions(response, session.out());
+    PrintAutomaticActions(response, session.Names(), session.out());
   });
 }
 

@@ -250,9 +250,7 @@ void AddConsole(CLI::App& app, Session& session) {
     PrintConsoleLink(session, link);
     if (link.loopback_address().empty() &&
         link.url().find("//" + link.hostname()) == std::string::npos) {
-      session.err() << format(
-          "If that name also leads to other nodes, replace it with {}, or use --local.\n",
-          link.hostname());
+      session.err() << "If a load balancer sends you to another node, use --local.\n";
     }
   });
 }

@@ -86,6 +86,15 @@ void AddHelp(CLI::App& app, Session& session) {
   });
 }
 
+void PrintDailyCommands(CLI::App& app, std::ostream& out) {
+  out << app.get_description() << "\n\n";
+  for (const char* const name : {"setup", "console", "overview", "doctor", "trace", "queue", "user",
+                                 "dkim", "policy", "export", "apply", "node"}) {
+    out << format("  {:<10}{}\n", name, app.get_subcommand(std::string(name))->get_description());
+  }
+  out << "\n`holdfast help` lists all commands, and `holdfast help COMMAND` describes one.\n";
+}
+
 // Says which is not.
 bool AreUtf8(const std::vector<std::string>& arguments, std::ostream& err) {
   for (const std::string& argument : arguments) {
@@ -155,6 +164,10 @@ int RunCli(const std::vector<std::string>& arguments, const Streams& streams) {
   Session session(streams);
   CLI::App app;
   DefineCommands(app, session);
+  if (arguments.empty()) {
+    PrintDailyCommands(app, streams.err);
+    return kUsage;
+  }
   // Whoever reads a file or a pipe wants all of a text.
   CutCells(session.to_terminal());
   if (!AreUtf8(arguments, streams.err)) return kUsage;

@@ -79,7 +79,7 @@ void PrintNodes(const admin::ClusterStatusResponse& status, std::ostream& out) {
         (node.leads_control() ? "control+" : "") + CountText(node.groups_led());
     nodes.AddRow({format("{}{}", node.node_id(), node.node_id() == status.node_id() ? " *" : ""),
                   Shown(node.address()).empty() ? "-" : Shown(node.address()),
-                  heard ? Shown(node.hostname()) : "-", StateText(node), leads,
+                  node.hostname().empty() ? "-" : Shown(node.hostname()), StateText(node), leads,
                   heard ? format("{} %{}", node.load_permille() / 10,
                                  node.load_part().empty() ? "" : " " + Shown(node.load_part()))
                         : "-",
@@ -140,7 +140,7 @@ std::string LevelText(const admin::ClusterStatusResponse& status) {
 void PrintCluster(const admin::ClusterStatusResponse& status, std::ostream& out) {
   out << format("cluster {}, as node {} sees it (*); feature level {}\n{}\n\n",
                 Shown(status.cluster_id()), status.node_id(), LevelText(status),
-                DescribeFaultTolerance(status));
+                NodeNames(status.nodes()).In(DescribeFaultTolerance(status)));
   PrintNodes(status, out);
   out << '\n';
   Table groups({{"GROUP"},
@@ -237,8 +237,8 @@ void AddTransfer(CLI::App& cluster, Session& session) {
     if (!FindNodeId(session, *node, &id)) return;
     request->set_to_node_id(id);
     session.Show(&admin::Admin::Stub::ClusterTransfer, *request, [&](const auto& response) {
-      session.out() << format("node {} leads group {}\n", response.leader_node_id(),
-                              request->group());
+      session.out() << format("node {} leads group {}\n",
+                              session.Names().Of(response.leader_node_id()), request->group());
     });
   });
 }
@@ -333,7 +333,10 @@ void AddRemove(CLI::App& cluster, Session& session) {
     uint64_t id = 0;
     if (!FindNodeId(session, *node, &id)) return;
     request->set_node_id(id);
-    const std::string action = format("Remove node {}", request->node_id());
+    admin::ClusterStatusResponse status;
+    if (session.from_terminal() && !session.Call(&admin::Admin::Stub::ClusterStatus, {}, &status))
+      return;
+    const std::string action = "Remove node " + NodeNames(status.nodes()).Of(id);
     if (!ConfirmUnlessDeliberate(session, *remove, action)) return;
     admin::ClusterMembersResponse response;
     if (!session.Call(&admin::Admin::Stub::ClusterRemove, *request, &response)) return;
@@ -364,12 +367,6 @@ void AddNodeList(CLI::App& node, Session& session) {
   });
 }
 
-std::shared_ptr<std::string> AddOtherNodeOption(CLI::App* verb) {
-  auto node = std::make_shared<std::string>();
-  verb->add_option("--node", *node, "id or name of another node to act on");
-  return node;
-}
-
 // Has the node that answers pass the action on to `node`.
 bool MaintainNode(Session& session, const std::string& node,
                   admin::NodeMaintainRequest::Action action,
@@ -390,7 +387,7 @@ bool MaintainNode(Session& session, const std::string& node,
 
 void AddDrain(CLI::App& node, Session& session) {
   CLI::App* const drain = node.add_subcommand(
-      "drain", "Hand over this node's groups, stop accepting mail, and wait until it is idle");
+      "drain", "Hand over a node's groups, stop accepting mail, and wait until it is idle");
   auto request = std::make_shared<admin::NodeDrainRequest>();
   drain->add_option_function<uint32_t>(
       "--deadline", [request](uint32_t seconds) { request->set_deadline_seconds(seconds); },
@@ -398,19 +395,18 @@ void AddDrain(CLI::App& node, Session& session) {
   drain->add_flag_callback(
       "--force", [request] { request->set_force(true); },
       "also if no other node would accept mail");
-  const auto other = AddOtherNodeOption(drain);
   drain->footer(
       "Set --timeout higher than the deadline.\n"
       "Exit code 0: the node can be stopped without duplicate deliveries. 1: it is not idle yet.\n"
       "Examples:\n"
       "  holdfast node drain --timeout 60 && systemctl restart holdfastd\n"
-      "  holdfast node undrain");
-  session.OnOneNode(drain, [&session, request, other] {
+      "  holdfast node drain --node relay2");
+  session.OnOneNode(drain, [&session, request](const std::string& other) {
     admin::NodeDrainResponse response;
     const bool answered =
-        other->empty()
+        other.empty()
             ? session.Call(&admin::Admin::Stub::NodeDrain, *request, &response)
-            : MaintainNode(session, *other, admin::NodeMaintainRequest::DRAIN, *request, &response);
+            : MaintainNode(session, other, admin::NodeMaintainRequest::DRAIN, *request, &response);
     if (!answered) return;
     if (!response.warning().empty())
       session.err() << "warning: " << Shown(response.warning()) << '\n';
@@ -431,14 +427,13 @@ void AddDrain(CLI::App& node, Session& session) {
 
 void AddUndrain(CLI::App& node, Session& session) {
   CLI::App* const undrain = node.add_subcommand("undrain", "Return a drained node to service");
-  const auto other = AddOtherNodeOption(undrain);
   undrain->footer("Examples:\n  holdfast node undrain");
-  session.OnOneNode(undrain, [&session, other] {
+  session.OnOneNode(undrain, [&session](const std::string& other) {
     admin::NodeUndrainResponse response;
     const bool answered =
-        other->empty()
+        other.empty()
             ? session.Call(&admin::Admin::Stub::NodeUndrain, admin::NodeUndrainRequest(), &response)
-            : MaintainNode(session, *other, admin::NodeMaintainRequest::UNDRAIN);
+            : MaintainNode(session, other, admin::NodeMaintainRequest::UNDRAIN);
     if (!answered) return;
     if (session.json()) {
       session.PrintJson(response);

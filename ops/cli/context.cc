@@ -141,6 +141,32 @@ absl::Status CreateContextOverSsh(Session& session, const ContextRequest& reques
   return SaveContext(request.name, bundle, request.force);
 }
 
+// The CA that a new context would trust.
+absl::StatusOr<std::string> OfferedAuthority(const ContextRequest& request) {
+  if (request.over_ssh) {
+    HOLDFAST_ASSIGN_OR_RETURN(const std::string text, request.host.Read(request.config));
+    HOLDFAST_ASSIGN_OR_RETURN(const config::NodeConfig node, ParseMemberFile(text));
+    return request.host.Read(node.cluster().tls().authority_file());
+  }
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string bytes, ReadRegularFile(request.path));
+  HOLDFAST_ASSIGN_OR_RETURN(const admin::AdminBundle bundle, ReadAdminBundle(bytes));
+  return bundle.authority();
+}
+
+// Fails only with evidence: a repeated script may have deleted its bundle, or find the host down.
+absl::Status CheckSameCluster(const ContextRequest& request) {
+  const std::string saved = LoadContext(request.name).value_or(admin::AdminBundle()).authority();
+  if (saved.empty()) return absl::OkStatus();
+  const std::string offered = OfferedAuthority(request).value_or(saved);
+  // While a CA is being replaced, one side has both certificates.
+  if (saved.find(offered) != std::string::npos || offered.find(saved) != std::string::npos)
+    return absl::OkStatus();
+  return absl::AlreadyExistsError(
+      format("the context `{}` exists, but trusts another CA, as it does after a restore. To "
+             "replace it, use --force instead of --if-missing{}",
+             request.name, request.over_ssh ? ", and a new directory for --ca" : ""));
+}
+
 absl::Status ExportContext(const ContextRequest& request) {
   HOLDFAST_ASSIGN_OR_RETURN(const admin::AdminBundle bundle, LoadContext(request.name));
   HOLDFAST_RETURN_IF_ERROR(MakeDirectory(request.path));
@@ -179,6 +205,7 @@ void AddContextAdd(CLI::App& context, Session& session) {
   session.OnRun(add, [&session, request, if_missing] {
     if (!request->over_ssh && request->path.empty())
       throw CLI::ValidationError("--bundle is required without --ssh");
+    if (*if_missing && !session.Check(CheckSameCluster(*request))) return;
     if (*if_missing && NoteIfExists(session, std::ranges::count(ContextNames(), request->name) > 0,
                                     "context " + request->name))
       return;
@@ -197,7 +224,7 @@ void AddCurrentContext(CLI::App& context, Session& session) {
   use->add_option("NAME", *name, "name of the context")->required();
   use->footer(
       "It applies unless --socket, --context, --key, HOLDFAST_SOCKET or HOLDFAST_CONTEXT is set.\n"
-      "Commands for the local machine, such as `setup` or `node drain` without --address, ignore "
+      "Commands for the local machine, such as `setup` or `node drain` without --node, ignore "
       "it.\n"
       "Examples:\n  holdfast context use prod");
   session.OnRun(use, [&session, name] {

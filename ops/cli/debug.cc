@@ -19,7 +19,8 @@ void PrintDialogueLine(const admin::DialogueLine& line, Session& session) {
   if (session.json()) {
     session.PrintJson(line);
   } else if (line.type() == "status") {
-    session.err() << format("node {}: {}\n", line.node_id(), Shown(line.text()));
+    session.err() << format("node {}: {}\n", session.Names().Of(line.node_id()),
+                            Shown(line.text()));
   } else {
     const char* const mark = line.type() == "command" ? "C:" : line.type() == "reply" ? "S:" : "--";
     session.out() << format("{}  node {}  {}  {} {}\n",

@@ -17,15 +17,16 @@ namespace {
 constexpr double kDoctorSeconds = 600;
 constexpr size_t kDoctorTextMax = 4096;  // Holds a DKIM record.
 
-void PrintDiagnosis(const admin::DiagnoseResponse& response, std::ostream& out) {
+void PrintDiagnosis(const admin::DiagnoseResponse& response, const NodeNames& names,
+                    std::ostream& out) {
   std::string subject;
   std::vector<std::string> records;
   for (const admin::DoctorFinding& one : response.findings()) {
     if (one.subject() != subject)
-      out << (subject.empty() ? "" : "\n") << Shown(one.subject()) << '\n';
+      out << (subject.empty() ? "" : "\n") << Shown(names.In(one.subject())) << '\n';
     subject = one.subject();
     out << format("  {:<5} {:<12} {}\n", VerdictMark(one.verdict()), Shown(one.check()),
-                  Shown(one.text(), kDoctorTextMax));
+                  Shown(names.In(one.text()), kDoctorTextMax));
     if (!one.command().empty()) {
       out << format("{:<21}{}: {}\n", "",
                     one.publish().empty() ? "next" : "publish the records below, then",
@@ -54,7 +55,7 @@ void RunDoctor(const admin::DiagnoseRequest& request, bool problems, Session& se
   if (session.json()) {
     session.PrintJson(response);
   } else {
-    PrintDiagnosis(response, session.out());
+    PrintDiagnosis(response, session.Names(), session.out());
     session.out() << format("{} ok, {}, {}, {} inconclusive\n", counts["ok"],
                             CountOf(counts["fail"], "failure"), CountOf(counts["warn"], "warning"),
                             counts["unknown"]);

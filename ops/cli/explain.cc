@@ -37,7 +37,8 @@ void RunExplain(Session& session, const admin::ExplainRequest& request) {
   if (session.json()) {
     session.PrintJson(response);
   } else {
-    session.out() << format("{}, from node {}\n\n", request.recipient(), response.node_id());
+    session.out() << format("{}, from node {}\n\n", request.recipient(),
+                            session.Names().Of(response.node_id()));
     PrintExplanation(response, session);
   }
   if (request.connect() && !response.connect_ok()) {
@@ -52,7 +53,7 @@ void RunWhy(Session& session, const admin::WhyRequest& request) {
   bool first = true;
   for (const admin::ExplainResponse& one : response.destinations()) {
     session.out() << format("{}{} to {}, from node {}\n\n", first ? "" : "\n", response.queue_id(),
-                            Shown(one.destination()), one.node_id());
+                            Shown(one.destination()), session.Names().Of(one.node_id()));
     PrintExplanation(one, session);
     first = false;
   }

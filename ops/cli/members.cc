@@ -67,4 +67,15 @@ bool FindNodeId(Session& session, const std::string& text, uint64_t* id) {
   return true;
 }
 
+bool FindOtherNode(Session& session, const std::string& text, std::optional<uint64_t>* other) {
+  if (text.empty()) return true;
+  uint64_t id = 0;
+  admin::ClusterStatusResponse cluster;
+  if (!FindNodeId(session, text, &id) ||
+      !session.Call(&admin::Admin::Stub::ClusterStatus, {}, &cluster))
+    return false;
+  if (id != cluster.node_id()) *other = id;
+  return true;
+}
+
 }  // namespace holdfast::cli

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "ops/cli/session.h"
@@ -25,5 +26,9 @@ std::string CheckNodeWord(const std::string& text);
 // `text` is an id, or the name of one member; anything else is a usage error. A node that is about
 // to replace one of the same name does not count. An empty text leaves `id` as it is.
 bool FindNodeId(Session& session, const std::string& text, uint64_t* id);
+
+// Finds the node of --node, as FindNodeId() does. `other` stays empty if that is the node that
+// answers, or if `text` is empty.
+bool FindOtherNode(Session& session, const std::string& text, std::optional<uint64_t>* other);
 
 }  // namespace holdfast::cli

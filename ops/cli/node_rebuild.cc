@@ -4,11 +4,27 @@
 #include <memory>
 
 #include "ops/cli/commands.h"
+#include "ops/cli/members.h"
 #include "ops/cli/session.h"
 #include "proto/maintenance.grpc.pb.h"
 
 namespace holdfast::cli {
 namespace {
+
+// Calls `method`, or has the node that answers pass `forwarded` on to the node `name`.
+template <typename Method, typename Request>
+void ChangeStore(Session& session, const std::string& name, Method method, const Request& request,
+                 admin::NodeMaintainRequest forwarded, const char* result) {
+  if (!session.options().timeout_is_given) session.AllowSeconds(120);  // For a drain.
+  std::optional<uint64_t> other;
+  if (!FindOtherNode(session, name, &other)) return;
+  if (!other) return session.Show(method, request, [&](const auto&) { session.out() << result; });
+  forwarded.set_node_id(*other);
+  forwarded.set_reason(request.reason());
+  admin::NodeMaintainResponse response;
+  if (session.Call(&admin::Maintenance::Stub::NodeMaintain, forwarded, &response))
+    session.out() << (session.json() ? "{}\n" : result);
+}
 
 void AddDeleteStore(CLI::App& node, Session& session) {
   CLI::App* const verb =
@@ -21,10 +37,12 @@ void AddDeleteStore(CLI::App& node, Session& session) {
       "(docs/runbooks/lost-node.md).\n"
       "Examples:\n"
       "  holdfast node delete-store kept-before-rebuild-1 --reason 'its mail is imported'");
-  session.OnOneNode(verb, [&session, request] {
-    if (!session.options().timeout_is_given) session.AllowSeconds(120);
-    session.Show(&admin::Maintenance::Stub::NodeDeleteStore, *request,
-                 [&session](const auto&) { session.out() << "the old store is deleted\n"; });
+  session.OnOneNode(verb, [&session, request](const std::string& name) {
+    admin::NodeMaintainRequest forwarded;
+    forwarded.set_action(admin::NodeMaintainRequest::DELETE_STORE);
+    forwarded.set_store(request->name());
+    ChangeStore(session, name, &admin::Maintenance::Stub::NodeDeleteStore, *request, forwarded,
+                "the old store is deleted\n");
   });
 }
 
@@ -47,12 +65,14 @@ void AddRebuild(CLI::App& node, Session& session) {
       "All other nodes must be running. A node in service is drained first.\n"
       "Examples:\n"
       "  holdfast node rebuild --again --reason 'the disk was replaced'");
-  session.OnOneNode(rebuild, [&session, request] {
-    if (!session.options().timeout_is_given) session.AllowSeconds(120);  // For the drain.
-    session.Show(&admin::Maintenance::Stub::NodeRebuild, *request, [&session](const auto&) {
-      session.out() << "the node asks the cluster for a rebuild; `holdfast overview` on another "
-                       "node shows the progress\n";
-    });
+  session.OnOneNode(rebuild, [&session, request](const std::string& name) {
+    admin::NodeMaintainRequest forwarded;
+    forwarded.set_action(admin::NodeMaintainRequest::REBUILD);
+    forwarded.set_again(request->again());
+    forwarded.set_discard(request->discard());
+    ChangeStore(session, name, &admin::Maintenance::Stub::NodeRebuild, *request, forwarded,
+                "the node asks the cluster for a rebuild; `holdfast overview` on another "
+                "node shows the progress\n");
   });
   AddDeleteStore(node, session);
 }

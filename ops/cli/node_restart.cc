@@ -12,6 +12,7 @@
 #include "node/common/new_file.h"
 #include "node/common/version.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/members.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/remote_node.h"
 #include "ops/cli/remote/restart_lease.h"
@@ -71,13 +72,25 @@ bool RestartService(Session& session, const std::string& service, bool alone) {
   return false;
 }
 
-bool AwaitHealthyCluster(Session& session) {
+admin::ClusterNode NodeWithId(const admin::ClusterStatusResponse& cluster, uint64_t id) {
+  for (const admin::ClusterNode& one : cluster.nodes()) {
+    if (one.node_id() == id) return one;
+  }
+  return {};
+}
+
+// `old`: a member whose process must also have been replaced.
+bool AwaitHealthyCluster(Session& session, const admin::ClusterNode* old = nullptr) {
   while (true) {
     admin::ClusterStatusResponse cluster;
     const grpc::Status asked =
         session.Ask(&Stub::ClusterStatus, admin::ClusterStatusRequest(), &cluster);
-    const std::string missing =
+    std::string missing =
         asked.ok() ? ClusterProblem(cluster, /*spared=*/0) : "this node does not answer yet";
+    if (missing.empty() && old != nullptr &&
+        NodeWithId(cluster, old->node_id()).started().SerializeAsString() ==
+            old->started().SerializeAsString())
+      missing = format("node {} has not started again", old->node_id());
     if (missing.empty()) return true;
     if (!asked.ok()) session.Disconnect();
     if (session.TimeIsUp()) {
@@ -181,6 +194,47 @@ bool RestartOverTcp(Session& session, const RestartRequest& request) {
   return false;
 }
 
+void PrintRestarted(Session& session, const admin::StatusResponse& status) {
+  if (session.json()) return session.PrintJson(status);
+  session.out() << format("restarted: node {} runs version {}{}\n",
+                          NodeNames::Text(status.node_id(), status.hostname()),
+                          Shown(status.version()), status.store_only() ? "" : " and accepts mail");
+}
+
+// Has the node that answers restart `other`, or else itself. The restarted node makes the checks.
+void RestartMember(Session& session, const RestartRequest& asked, std::optional<uint64_t> other) {
+  if (asked.service != kService || !asked.config.empty())
+    throw CLI::ValidationError("--service and --config apply only to the local node");
+  if (!asked.version.empty())
+    throw CLI::ValidationError("--release", "name the node with --address instead of --node");
+  admin::ClusterStatusResponse cluster;
+  if (!session.Call(&Stub::ClusterStatus, {}, &cluster)) return;
+  admin::NodeMaintainRequest request;
+  request.set_node_id(other.value_or(cluster.node_id()));
+  request.set_action(admin::NodeMaintainRequest::RESTART);
+  request.set_deadline_seconds(asked.drain.deadline_seconds());
+  admin::ClusterNode member = NodeWithId(cluster, request.node_id());
+  admin::NodeMaintainResponse response;
+  if (!session.Call(&admin::Maintenance::Stub::NodeMaintain, request, &response) ||
+      !AwaitHealthyCluster(session, &member) || !session.Call(&Stub::ClusterStatus, {}, &cluster))
+    return;
+  admin::RestartLockRequest release;
+  release.set_token(node::OwnRestartToken(request.node_id()));
+  admin::RestartLockResponse released;
+  // If this fails, the lock expires.
+  (void)session.Ask(&admin::Maintenance::Stub::RestartLock, release, &released);
+  member = NodeWithId(cluster, request.node_id());
+  admin::StatusResponse status;
+  status.set_node_id(member.node_id());
+  status.set_hostname(member.hostname());
+  status.set_version(member.version());
+  status.set_ready(member.state() == admin::UP);
+  status.set_store_only(member.store_only());
+  status.set_policy_version(member.policy_version());
+  *status.mutable_started() = member.started();
+  PrintRestarted(session, status);
+}
+
 void RunRestart(Session& session, const RestartRequest& request) {
   if (!session.is_remote() && !request.version.empty() && request.version != node::kVersion) {
     return session.Fail(
@@ -192,13 +246,7 @@ void RunRestart(Session& session, const RestartRequest& request) {
   if (!restarted || !session.Call(&Stub::Status, admin::StatusRequest(), &status)) {
     return;
   }
-  if (session.json()) {
-    session.PrintJson(status);
-  } else {
-    session.out() << format("restarted: node {} runs version {}{}\n", status.node_id(),
-                            Shown(status.version()),
-                            status.store_only() ? "" : " and accepts mail");
-  }
+  PrintRestarted(session, status);
 }
 
 }  // namespace
@@ -249,10 +297,14 @@ void AddRestart(CLI::App& node, Session& session) {
       "The default --timeout is ten minutes.\n"
       "Examples:\n"
       "  holdfast node restart\n"
-      "  holdfast --context prod --address mx2.example.com node restart");
+      "  holdfast node restart --node mx2");
   CLI::App* const app = node.get_parent();
-  session.OnOneNode(restart, [&session, request, app] {
+  session.OnOneNode(restart, [&session, request, app](const std::string& name) {
     if (app->count("--timeout") == 0) session.AllowSeconds(kRestartSeconds);
+    std::optional<uint64_t> other;
+    if (!FindOtherNode(session, name, &other)) return;
+    if (other || (session.is_remote() && session.options().address.empty()))
+      return RestartMember(session, *request, other);
     RunRestart(session, *request);
   });
 }

@@ -33,8 +33,8 @@ std::string ScrubStateText(const admin::NodeScrub& node) {
   return node.has_finished() ? "intact" : "not yet run";
 }
 
-void PrintScrubTable(std::ostream& out, const admin::ScrubResponse& response) {
-  Table table({{"NODE", Align::kRight},
+void PrintScrubTable(Session& session, const admin::ScrubResponse& response) {
+  Table table({{"NODE"},
                {"STATE"},
                {"BODIES", Align::kRight},
                {"READ", Align::kRight},
@@ -43,12 +43,12 @@ void PrintScrubTable(std::ostream& out, const admin::ScrubResponse& response) {
                {"LAST COMPLETE"},
                {"NEXT"}});
   for (const admin::NodeScrub& node : response.nodes()) {
-    table.AddRow({format("{}", node.node_id()), ScrubStateText(node), CountText(node.bodies()),
-                  BytesText(node.bytes()), CountText(node.repaired()),
+    table.AddRow({session.Names().Of(node.node_id()), ScrubStateText(node),
+                  CountText(node.bodies()), BytesText(node.bytes()), CountText(node.repaired()),
                   CountText(node.unrepaired() + node.damaged_files_size()),
                   TimeText(node.finished()), node.running() ? "-" : TimeText(node.next())});
   }
-  table.Print(out);
+  table.Print(session.out());
 }
 
 std::string DamagedBodyText(const admin::DamagedBody& body) {
@@ -124,7 +124,7 @@ void RunScrub(Session& session, const ScrubArguments& arguments, bool has_timeou
   if (session.json()) {
     session.PrintJson(response);
   } else {
-    PrintScrubTable(session.out(), response);
+    PrintScrubTable(session, response);
   }
   for (const admin::NodeScrub& node : response.nodes()) FailForScrubFindings(session, node);
 }

@@ -1,12 +1,16 @@
 // `holdfast secret ...`: passwords and tokens for other servers, which the policy refers to.
 #include <absl/time/time.h>
 #include <fmt/ranges.h>
+#include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <filesystem>
+#include <functional>
 #include <memory>
 #include <utility>
 
 #include "base/text.h"
+#include "node/common/new_file.h"
 #include "ops/cli/apply/entry_checks.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
@@ -135,18 +139,43 @@ void AddRenew(CLI::App* secret, Session& session) {
   });
 }
 
+// Returns what gives the path when the command runs.
+std::function<std::string()> AddKeyFileOption(CLI::App* verb, Session& session) {
+  const auto file = std::make_shared<std::string>(kKeyFile);
+  const CLI::Option* const option = verb->add_option(
+      "--file", *file,
+      format("key file, as in secrets_key_file of the node file; default: {} of a node in this "
+             "directory, or else {}",
+             kStandaloneKeyFile, kKeyFile));
+  return [&session, file, option] {
+    const bool is_here = option->count() == 0 && session.options().socket == kSocketHere &&
+                         (FileExists(kStandaloneKeyFile) ||
+                          (FileExists(kSocketHere) && access(kKeyFile, R_OK) != 0));
+    return is_here ? std::string(kStandaloneKeyFile) : *file;
+  };
+}
+
+// Without the package, /etc/holdfast does not exist.
+absl::Status CreateKeyAndDirectory(const std::string& path) {
+  const std::filesystem::path directory = std::filesystem::path(path).parent_path();
+  std::error_code error;
+  if (path == kKeyFile) std::filesystem::create_directory(directory, error);
+  if (!error) return CreateSecretsKey(path);
+  return absl::UnavailableError(
+      format("cannot create {}: {}; use --file, and set secrets_key_file in the node file",
+             directory.string(), error.message()));
+}
+
 void AddKeyVerb(CLI::App* key, Session& session, const char* name, const char* what,
                 absl::Status (*make)(const std::string&), const char* next) {
   CLI::App* const verb = key->add_subcommand(name, what);
-  const auto file = std::make_shared<std::string>(kKeyFile);
-  verb->add_option("--file", *file, "key file, as in secrets_key_file of the node file")
-      ->capture_default_str();
+  const auto file = AddKeyFileOption(verb, session);
   verb->footer(format("Examples:\n  holdfast secret key {}", name));
   session.OnLocal(verb, [&session, file, make, next] {
-    if (const absl::Status made = make(*file); !made.ok()) {
+    if (const absl::Status made = make(file()); !made.ok()) {
       return session.Fail(Message(made));
     }
-    session.out() << *file << next;
+    session.out() << file() << next;
   });
 }
 
@@ -154,16 +183,14 @@ void AddKeyAdd(CLI::App* key, Session& session) {
   CLI::App* const verb =
       key->add_subcommand("add", "Add the keys of another key file, keeping the present ones");
   const auto source = std::make_shared<std::string>();
-  const auto file = std::make_shared<std::string>(kKeyFile);
   verb->add_option("FILE", *source, "key file to read, such as that of a backup")->required();
-  verb->add_option("--file", *file, "key file, as in secrets_key_file of the node file")
-      ->capture_default_str();
+  const auto file = AddKeyFileOption(verb, session);
   verb->footer("Examples:\n  holdfast secret key add old-secrets.key");
   session.OnLocal(verb, [&session, source, file] {
-    const bool is_new = !SecretsKeyNames(*file).ok();
-    const absl::StatusOr<size_t> added = AddSecretsKeys(*source, *file);
+    const bool is_new = !SecretsKeyNames(file()).ok();
+    const absl::StatusOr<size_t> added = AddSecretsKeys(*source, file());
     if (!added.ok()) return session.Fail(Message(added.status()));
-    session.out() << format("{} added to {}{}\n", CountOf(*added, "key"), *file,
+    session.out() << format("{} added to {}{}\n", CountOf(*added, "key"), file(),
                             is_new ? ", which is a new file" : "");
   });
 }
@@ -171,15 +198,13 @@ void AddKeyAdd(CLI::App* key, Session& session) {
 void AddKeyList(CLI::App* key, Session& session) {
   CLI::App* const verb = key->add_subcommand(
       "list", "List the ids of the keys in a key file; backups refer to keys by these ids");
-  const auto file = std::make_shared<std::string>(kKeyFile);
-  verb->add_option("--file", *file, "key file, as in secrets_key_file of the node file")
-      ->capture_default_str();
+  const auto file = AddKeyFileOption(verb, session);
   verb->footer(
       "The first key encrypts new secrets.\n"
       "Examples:\n"
       "  holdfast secret key list");
   session.OnLocal(verb, [&session, file] {
-    const auto names = SecretsKeyNames(*file);
+    const auto names = SecretsKeyNames(file());
     if (!names.ok()) return session.Fail(Message(names.status()));
     for (const std::string& name : *names) session.out() << name << '\n';
   });
@@ -205,7 +230,7 @@ void AddSecret(CLI::App& app, Session& session) {
       "key", "Manage the local file with the key that encrypts secrets; needs no node");
   key->require_subcommand(1);
   key->footer("Examples:\n  holdfast secret key create");
-  AddKeyVerb(key, session, "create", "Create the cluster's secrets key", &CreateSecretsKey,
+  AddKeyVerb(key, session, "create", "Create the cluster's secrets key", &CreateKeyAndDirectory,
              " was created. Copy it to the same path on every node, and keep a copy elsewhere\n");
   AddKeyVerb(key, session, "rotate", "Add a new key to the file, keeping the old ones",
              &RotateSecretsKey,

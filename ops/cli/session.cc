@@ -33,7 +33,6 @@ namespace holdfast::cli {
 namespace {
 
 constexpr size_t kFileBytesMax = 1 << 20;
-constexpr const char* kSocketHere = "holdfast-data/admin.sock";
 constexpr const char* kInstalledDirectory = "/var/lib/holdfast";
 constexpr const char* kInstalledSocket = "/var/lib/holdfast/admin.sock";
 constexpr const char* kInstalledNodeFile = "/etc/holdfast/node.textproto";
@@ -108,14 +107,19 @@ void Session::OnLocal(CLI::App* verb, std::function<void()> action) {
   });
 }
 
-void Session::OnOneNode(CLI::App* verb, std::function<void()> action) {
-  OnRun(verb, [this, action = std::move(action)] {
+void Session::OnOneNode(CLI::App* verb, std::function<void(const std::string& node)> action) {
+  const auto name = std::make_shared<std::string>();
+  verb->add_option("--node", *name,
+                   "name or id of the node; default: the local one, or that of --address");
+  OnRun(verb, [this, verb, name, action = std::move(action)] {
+    if (!name->empty()) return action(*name);
+    // An unset shell variable must not select the local node.
+    if (verb->count("--node") > 0) throw CLI::ValidationError("--node", "its value is empty");
     PreferLocalNode();
     if (is_remote() && options_.address.empty()) {
-      throw CLI::ValidationError("--context",
-                                 "this command acts on one node; name it with --address");
+      throw CLI::ValidationError("--context", "this command acts on one node; name it with --node");
     }
-    action();
+    action("");
   });
 }
 
@@ -132,11 +136,18 @@ std::optional<admin::ClusterStatusResponse> Session::AskCluster() {
   return cluster;
 }
 
+const NodeNames& Session::Names() {
+  static const NodeNames kNone;
+  if (!names_ && channel_ != nullptr)
+    names_.emplace(AskCluster().value_or(admin::ClusterStatusResponse()).nodes());
+  return names_ ? *names_ : kNone;
+}
+
 void Session::TellWhere() {
   if (json() || std::exchange(told_where_, true)) return;
   const std::optional<admin::ClusterStatusResponse> cluster = AskCluster();
   const std::string where = cluster ? WhereItHolds(*cluster) : "";
-  if (!where.empty()) err() << "note: committed " << where << '\n';
+  if (!where.empty()) err() << "note: committed " << NodeNames(cluster->nodes()).In(where) << '\n';
 }
 
 void Session::PreferLocalNode() {
@@ -230,7 +241,7 @@ bool Session::Unreachable(std::string_view why) {
     return false;
   }
   err() << (uses_current_context_
-                ? "note: this command uses the current context only with --address\n"
+                ? "note: this command uses the current context only with --node or --address\n"
                 : "note: to use a saved context, run `holdfast context use NAME`\n");
   return false;
 }
@@ -332,7 +343,8 @@ bool Session::Accept(const grpc::Status& status) {
 }
 
 void Session::Fail(std::string_view text) {
-  err() << "holdfast: " << Shown(text) << '\n';
+  const std::string shown = Shown(text);
+  err() << "holdfast: " << (NodeNames::AreNeededIn(shown) ? Names().In(shown) : shown) << '\n';
   exit_code_ = kFailed;
 }
 

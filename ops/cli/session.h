@@ -16,6 +16,7 @@
 
 #include "base/status.h"
 #include "ops/cli/cli.h"
+#include "ops/cli/output/node_names.h"
 #include "proto/admin.grpc.pb.h"
 #include "proto/bundle.pb.h"
 
@@ -24,6 +25,9 @@ class App;
 }
 
 namespace holdfast::cli {
+
+// The admin socket of a node that was started in this directory, without a node file.
+inline constexpr char kSocketHere[] = "holdfast-data/admin.sock";
 
 struct GlobalOptions {
   // Empty: that of a node which was started in this directory, else that of the installed one.
@@ -56,8 +60,9 @@ class Session {
   void OnChange(CLI::App* verb, std::function<void()> action);
   // The same for one that acts on this machine. Over TCP it is a usage error.
   void OnLocal(CLI::App* verb, std::function<void()> action);
-  // The same for one that acts on the node that answers, which a context must not choose.
-  void OnOneNode(CLI::App* verb, std::function<void()> action);
+  // The same for one that acts on one node, and so gets the option --node. If `node` is empty,
+  // it acts on the node that answers, which a context must not choose.
+  void OnOneNode(CLI::App* verb, std::function<void(const std::string& node)> action);
   // `has_target`: --socket or --context was given, if only with an empty value.
   int Run(bool has_target);
   // Ignores the context of `context use`, unless --address names one of its nodes.
@@ -212,6 +217,9 @@ class Session {
   // Says so if a node on this machine runs another version than the one that is installed, ours.
   void NoteVersion(std::string_view running);
 
+  // The members' host names. Empty before the first call, and if the node does not answer at once.
+  const NodeNames& Names();
+
   // On which nodes a change holds already; for people.
   void TellWhere();
   // For a command that turns out to change nothing.
@@ -265,6 +273,7 @@ class Session {
   std::chrono::system_clock::time_point deadline_;
   std::shared_ptr<grpc::Channel> channel_;
   std::string connected_address_;
+  std::optional<NodeNames> names_;
   int exit_code_ = kDone;
   bool quiet_ = false;  // Ask() connects.
   bool told_where_ = false;

@@ -9,7 +9,8 @@
 namespace holdfast::cli {
 namespace {
 
-void PrintStatus(const admin::StatusResponse& status, std::ostream& out) {
+void PrintStatus(const admin::StatusResponse& status, Session& session) {
+  std::ostream& out = session.out();
   out << format(
       "node {}  {}  version {}  {}\n", status.node_id(), Shown(status.hostname()),
       Shown(status.version()),
@@ -19,7 +20,7 @@ void PrintStatus(const admin::StatusResponse& status, std::ostream& out) {
   out << format("up since {}, policy version {}\n\n", TimeText(status.started()),
                 status.policy_version());
   for (const std::string& warning : status.warnings()) {
-    out << format("warning: {}\n\n", Shown(warning));
+    out << format("warning: {}\n\n", Shown(session.Names().In(warning)));
   }
   const admin::QueueCounts& queue = status.queue();
   out << format("queue        {}, {}, {} held, {} in doubt\n", CountOf(queue.messages(), "message"),
@@ -38,31 +39,26 @@ void PrintStatus(const admin::StatusResponse& status, std::ostream& out) {
                 BytesText(storage.disk_free_bytes()), BytesText(storage.disk_reserve_bytes()),
                 BytesText(storage.stored_bytes()));
   if (status.groups().empty()) return;
-  out << '\n';
-  Table groups({{"GROUP"},
-                {"ROLE"},
-                {"LEADER"},
-                {"TERM", Align::kRight},
-                {"COMMITTED", Align::kRight},
-                {"APPLIED", Align::kRight},
-                {"MESSAGES", Align::kRight}});
+  int led = 0;
+  int leaderless = 0;
   for (const admin::GroupStatus& group : status.groups()) {
-    groups.AddRow({group.group() == 0 ? "control" : format("{}", group.group()), group.role(),
-                   group.leader_node_id() == 0 ? "none" : format("node {}", group.leader_node_id()),
-                   format("{}", group.term()), CountText(group.commit_index()),
-                   CountText(group.applied_index()), CountText(group.messages())});
+    if (group.leader_node_id() == status.node_id()) ++led;
+    if (group.leader_node_id() == 0) ++leaderless;
   }
-  groups.Print(out);
+  out << format("groups       leads {} of {}{}\n", led, status.groups_size(),
+                leaderless == 0 ? "" : format(", {} without a leader", leaderless));
 }
 
 }  // namespace
 
 void AddStatus(CLI::App& app, Session& session) {
   CLI::App* const status = app.add_subcommand("status", "Show the status of this node");
-  status->footer("Examples:\n  holdfast status\n  holdfast status --output json");
+  status->footer(
+      "`holdfast cluster status` shows each group.\nExamples:\n  holdfast status\n  holdfast "
+      "status --output json");
   session.OnRun(status, [&session] {
     session.Show(&admin::Admin::Stub::Status, admin::StatusRequest(), [&](const auto& response) {
-      PrintStatus(response, session.out());
+      PrintStatus(response, session);
       session.NoteVersion(response.version());
     });
   });

@@ -79,6 +79,7 @@ void PrintRedeliveries(const admin::TracedMessage& message, const EventStyle& st
 void PrintMessages(const admin::TraceResponse& response, Session& session) {
   EventStyle style;
   style.zone = absl::LocalTimeZone();
+  style.names = session.Names();
   bool first = true;
   std::map<std::string_view, const admin::TracedMessage*, std::greater<>> newest_first;
   for (const auto* list : {&response.messages(), &response.rejections()}) {

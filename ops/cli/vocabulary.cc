@@ -59,7 +59,7 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
      "--status --selector --service --sort --ssh-user --stage --state --stream --tag --types "
      "--user"},
     {"NETWORK", "--client --networks --trust"},
-    {"NODE_ID", "--node --replaces --store-only-node"},
+    {"NODE", "--node --replaces --store-only-node"},
     {"NUMBER",
      "--bits --connections-max --days --expected-version --from-version --group --keep --level "
      "--limit --policy-version --to-version"},

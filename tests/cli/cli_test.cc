@@ -93,9 +93,7 @@ TEST_F(CliTest, StatusIsAPageForPeople) {
             "sessions     0 in, 0 out\n"
             "since start  12 accepted, 0 delivered, 0 deferred, 0 bounced, 0 expired, 0 rejected\n"
             "disk         5.0 GiB free (reserve 0 B), 0 B stored\n"
-            "\n"
-            "GROUP  ROLE    LEADER  TERM  COMMITTED  APPLIED  MESSAGES\n"
-            "1      leader  node 1     7         99       99         0\n");
+            "groups       leads 1 of 1\n");
   EXPECT_EQ(backend_.calls()[0].actor, "local:alice");
 }
 

@@ -74,10 +74,16 @@ class NodeRestartTest : public ::testing::Test {
 TEST_F(NodeRestartTest, DrainsAndRestartsAndLooksWhetherAllAreTogether) {
   backend_.LetOtherNodeCome();
   EXPECT_EQ(Restart(), 0) << err_;
-  EXPECT_EQ(out_, "restarted: node 1 runs version 1.2.3 and accepts mail\n");
+  EXPECT_EQ(out_, "restarted: node 1 (mail.example.com) runs version 1.2.3 and accepts mail\n");
   EXPECT_EQ(Asked(), "restart holdfastd\n");
   EXPECT_EQ(Verbs(), (std::vector<std::string>{"cluster status", "node drain", "cluster status",
                                                "cluster status", "status"}));
+}
+
+TEST_F(NodeRestartTest, AnEmptyNameIsNotTheLocalNode) {
+  backend_.LetOtherNodeCome();
+  EXPECT_EQ(Restart({"--node", ""}), 2);
+  EXPECT_TRUE(Verbs().empty());
 }
 
 TEST_F(NodeRestartTest, TouchesNothingWhileAnotherNodeIsAway) {
@@ -85,7 +91,7 @@ TEST_F(NodeRestartTest, TouchesNothingWhileAnotherNodeIsAway) {
   EXPECT_EQ(err_,
             "holdfast: not restarted, because the cluster is degraded: node 2 is unreachable\n");
   EXPECT_EQ(Asked(), "");
-  EXPECT_EQ(Verbs(), std::vector<std::string>{"cluster status"});
+  EXPECT_EQ(Verbs(), std::vector<std::string>(2, "cluster status"));
 }
 
 TEST_F(NodeRestartTest, RefusesTheNodeFileOfAnotherNode) {
@@ -94,9 +100,11 @@ TEST_F(NodeRestartTest, RefusesTheNodeFileOfAnotherNode) {
   ASSERT_EQ(chmod((directory_ + "/holdfastd").c_str(), 0700), 0);
   std::ofstream(directory_ + "/node.textproto") << "node_id: 4\n";
   EXPECT_EQ(Restart({"--config", directory_ + "/node.textproto"}), 1);
-  EXPECT_NE(err_.find("is the node file of node 4, but node 1 answers"), std::string::npos) << err_;
+  EXPECT_NE(err_.find("is the node file of node 4, but node 1 (mail1.example.com) answers"),
+            std::string::npos)
+      << err_;
   EXPECT_EQ(Asked(), "");
-  EXPECT_EQ(Verbs(), std::vector<std::string>{"cluster status"});
+  EXPECT_EQ(Verbs(), std::vector<std::string>(2, "cluster status"));
 }
 
 TEST_F(NodeRestartTest, ANodeThatIsBusyOrCannotBeRestartedTakesPartAgain) {

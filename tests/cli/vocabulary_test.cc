@@ -81,7 +81,7 @@ class VocabularyCheck {
     const bool is_number = option.get_name() == "--port" || type.starts_with("UINT") ||
                            type.starts_with("INT") || type.starts_with("FLOAT");
     Require(placeholder->empty() == (option.get_items_expected_max() == 0) &&
-                (placeholder == "DURATION" || placeholder == "NODE_ID" ||
+                (placeholder == "DURATION" || placeholder == "NODE" ||
                  is_number == kNumericPlaceholders.contains(std::string(*placeholder))),
             where + " takes another kind of value");
     if (option.get_name() == "--reason") {

@@ -83,7 +83,7 @@ class SessionService final : public AdminMethods<admin::Sessions> {
   absl::Status Link(const AdminCall& call, const admin::SessionLinkRequest& request,
                     admin::SessionLinkResponse* response) {
     ConsoleAddresses addresses = parts_.addresses;
-    if (request.local()) addresses.console_url.clear();
+    addresses.console_url = request.local() ? "" : parts_.own_console_url();
     response->set_name(call.actor.substr(call.actor.find(':') + 1));
     response->set_role(call.role == admin::MEMBER ? admin::OPERATOR : call.role);
     const std::string token =

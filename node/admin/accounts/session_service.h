@@ -6,7 +6,9 @@
 
 #include <grpcpp/impl/service_type.h>
 
+#include <functional>
 #include <memory>
+#include <string>
 
 #include "node/admin/accounts/console_links.h"
 #include "node/admin/accounts/sessions.h"
@@ -21,7 +23,8 @@ struct SessionServiceParts {
   AuthThrottle& throttle;
   const Clock& clock;
   ConsoleAddresses addresses;
-  CallAuthorizer authorize;  // That of the TCP port.
+  CallAuthorizer authorize;                      // That of the TCP port.
+  std::function<std::string()> own_console_url;  // For login links, which work on one node only.
 };
 
 std::unique_ptr<grpc::Service> MakeSessionService(SessionServiceParts parts);

@@ -29,7 +29,12 @@ void InspectOldDevices(uint64_t node, const ListenerSettings& listener, Diagnosi
              "holdfast node restart");
   };
   std::string networks;
-  for (const Network& one : listener.plaintext_auth_from) networks += " " + one.ToString();
+  for (const Network& one : listener.plaintext_auth_from) {
+    const bool stays_local = listener.address.IsLoopback() && listener.proxy_from.empty() &&
+                             one.prefix_bits == 128 &&
+                             ParseIpAddress(listener.address.ip) == one.base;
+    if (!stays_local) networks += " " + one.ToString();
+  }
   if (!networks.empty()) add("passwords without TLS from" + networks, "plaintext_auth_from");
   if (listener.allows_legacy_tls) add("TLS 1.0 and 1.1", "allow_legacy_tls");
 }

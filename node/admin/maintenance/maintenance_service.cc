@@ -269,12 +269,33 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
       case admin::NodeMaintainRequest::RESTART:
         call.action = "node restart";
         return RestartForOperator(call, request, response);
+      case admin::NodeMaintainRequest::REBUILD:
+      case admin::NodeMaintainRequest::DELETE_STORE:
+        return MaintainStore(call, request);
       default:
-        return InvalidInput("action", "the action must be DRAIN, UNDRAIN or RESTART");
+        return InvalidInput("action",
+                            "the action must be DRAIN, UNDRAIN, RESTART, REBUILD or DELETE_STORE");
     }
     call.deadline = parts_.clock.Now() + kDrainAuditTime;
     (void)Audit(call);  // A drain must also work while the control group has no quorum.
     return absl::OkStatus();
+  }
+
+  absl::Status MaintainStore(AdminCall call, const admin::NodeMaintainRequest& asked) {
+    if (asked.dry_run()) return InvalidInput("dry_run", "this action has no dry run");
+    if (asked.reason().empty()) return InvalidInput("reason", "this action needs a reason");
+    if (asked.action() == admin::NodeMaintainRequest::DELETE_STORE) {
+      call.action = "node delete-store";
+      admin::NodeDeleteStoreRequest request;
+      request.set_name(asked.store());
+      return DeleteKeptStore(call, request, nullptr);
+    }
+    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kRebuilds));
+    admin::NodeRebuildRequest request;
+    request.set_reason(asked.reason());
+    request.set_again(asked.again());
+    request.set_discard(asked.discard());
+    return Rebuild(call, request, nullptr);
   }
 
   void Forecast(NodeCommand command, admin::NodeMaintainResponse* response) const {
@@ -304,13 +325,13 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     if (asked.dry_run()) return WouldStart("");
     admin::NodeRestartRequest request;
     request.set_node_id(asked.node_id());
-    request.set_token(format("restart of node {}", asked.node_id()));
+    request.set_token(OwnRestartToken(asked.node_id()));
     request.set_deadline_seconds(asked.deadline_seconds());
     AwaitLockExpiry(call, request.token());
     return Restart(call, request, nullptr);
   }
 
-  // Nobody releases the lock of a node that has restarted itself.
+  // The console does not release the lock of a node that has restarted itself.
   void AwaitLockExpiry(const AdminCall& call, const std::string& token) {
     const absl::Time until = std::min(call.deadline - kHealthPatience,
                                       parts_.clock.Now() + absl::Seconds(kDrainLockSeconds));

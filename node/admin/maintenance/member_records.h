@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "node/common/member_settings.h"
 #include "node/replication/records/record_store.h"
 #include "proto/members.pb.h"
 #include "smtp/protocol/ip_address.h"
@@ -34,6 +35,13 @@ Value MemberRecord(const RecordSnapshot& records, std::string_view name) {
 
 inline admin::MemberSettings StoredSettingsOf(const RecordSnapshot& records, uint64_t node_id) {
   return MemberRecord<admin::MemberSettings>(records, format("{}{}", kSettingsPrefix, node_id));
+}
+
+// The name that the node last reported, or else the one that it was given. Empty if unknown.
+inline std::string StoredHostnameOf(const RecordSnapshot& records, uint64_t node_id) {
+  const std::string name = HostnameIn(
+      MemberRecord<admin::MemberReport>(records, format("{}{}", kReportPrefix, node_id)).running());
+  return name.empty() ? StoredSettingsOf(records, node_id).hostname() : name;
 }
 
 inline std::vector<smtp::IpAddress> SourceAddressesOf(const admin::MemberSettings& settings) {

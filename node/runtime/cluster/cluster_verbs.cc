@@ -68,6 +68,10 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
   FillClusterStatus(facts, response);
   const std::vector<NodeRow> rows = parts_.cluster.nodes();
   ShowNodeRows(rows, facts.groups, response);
+  for (admin::ClusterNode& node : *response->mutable_nodes()) {
+    if (node.hostname().empty() && parts_.stored_hostname)
+      node.set_hostname(parts_.stored_hostname(node.node_id()));
+  }
   uint64_t highest = facts.nodes.back().value();
   for (const NodeRow& row : rows) highest = std::max<uint64_t>(highest, row.node.value());
   response->set_next_node_id(highest + 1);

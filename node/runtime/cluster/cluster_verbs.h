@@ -48,6 +48,8 @@ class ClusterVerbs {
     std::function<size_t()> sessions;
     uint16_t admin_port = 0;  // 0: none.
     peer_call::Ports ports = {};
+    // Names a member that has sent no heartbeat since this node started.
+    std::function<std::string(uint64_t node_id)> stored_hostname = {};
   };
 
   explicit ClusterVerbs(const Parts& parts) : parts_(parts) {}

@@ -48,7 +48,7 @@ void AddEnvelope(const admin::MailEvent& event, Line& line) {
   line.Add("to", to);
 }
 
-void AddAcceptance(const admin::MailEvent& event, Line& line) {
+void AddAcceptance(const admin::MailEvent& event, const NodeNames& names, Line& line) {
   AddEnvelope(event, line);
   line.Add("rules", format("{}", fmt::join(event.rules(), ", ")));
   line.Add("original sender", event.original_sender());
@@ -68,7 +68,7 @@ void AddAcceptance(const admin::MailEvent& event, Line& line) {
   line.Add("subject", event.subject());
   line.Add("", BytesText(event.bytes()));
   line.Add("", TlsText(event.client_tls()));
-  if (event.node_id() != 0) line.Add("node", format("{}", event.node_id()));
+  if (event.node_id() != 0) line.Add("node", names.Of(event.node_id()));
 }
 
 void AddAnswer(const admin::MailEvent& event, const EventStyle& style, Line& line) {
@@ -95,7 +95,7 @@ void AddAnswer(const admin::MailEvent& event, const EventStyle& style, Line& lin
     line.Add("next attempt", MomentText(event.next_attempt(), style.zone));
 }
 
-void AddRejection(const admin::MailEvent& event, Line& line) {
+void AddRejection(const admin::MailEvent& event, const NodeNames& names, Line& line) {
   AddEnvelope(event, line);
   EventStyle style;
   style.with_recipient = false;
@@ -104,7 +104,7 @@ void AddRejection(const admin::MailEvent& event, Line& line) {
   line.Add("client", event.client());
   line.Add("user", event.user());
   line.Add("subject", event.subject());
-  line.Add("node", format("{}", event.node_id()));
+  line.Add("node", names.Of(event.node_id()));
 }
 
 }  // namespace
@@ -119,9 +119,9 @@ std::string EventLine(const admin::MailEvent& event, const EventStyle& style) {
   Line line(format("{}  {:<10}", MomentText(event.time(), style.zone), Shown(event.type())));
   if (style.with_message) line.Add("", event.queue_id());
   if (event.type() == "accepted") {
-    AddAcceptance(event, line);
+    AddAcceptance(event, style.names, line);
   } else if (event.type() == "rejected" || event.type() == "login_failed") {
-    AddRejection(event, line);
+    AddRejection(event, style.names, line);
   } else {
     AddAnswer(event, style, line);
   }

@@ -11,6 +11,7 @@
 
 #include <string>
 
+#include "ops/cli/output/node_names.h"
 #include "proto/history.pb.h"
 
 namespace holdfast::cli {
@@ -20,6 +21,7 @@ struct EventStyle {
   // Include the queue id and the recipient, for lists that mix several.
   bool with_message = false;
   bool with_recipient = false;
+  NodeNames names = {};
 };
 
 std::string EventLine(const admin::MailEvent& event, const EventStyle& style);

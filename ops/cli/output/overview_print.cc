@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/text.h"
+#include "ops/cli/output/node_names.h"
 #include "ops/cli/output/table_print.h"
 
 namespace holdfast::cli {
@@ -47,15 +48,16 @@ std::string Padded(std::string_view text, size_t width) {
 
 void PrintConcerns(const admin::OverviewResponse& overview, std::ostream& out) {
   if (overview.concerns().empty()) return;
+  const NodeNames names(overview.nodes());
   size_t width = 0;
   for (const admin::Concern& one : overview.concerns()) {
-    width = std::max(width, std::min(one.subject().size(), kSubjectMax));
+    width = std::max(width, std::min(names.In(one.subject()).size(), kSubjectMax));
   }
   out << "\nNEEDS ATTENTION\n";
   for (const admin::Concern& one : overview.concerns()) {
     const std::string_view mark = one.mood() == admin::TROUBLE ? "!" : " ";
-    out << format("{} {}  {}\n", mark, Padded(Shown(one.subject()), width),
-                  CellText(one.text(), kTextMax));
+    out << format("{} {}  {}\n", mark, Padded(Shown(names.In(one.subject())), width),
+                  CellText(names.In(one.text()), kTextMax));
     const std::string below(width + 4, ' ');
     if (!one.advice().empty()) out << below << CellText(one.advice(), kTextMax) << '\n';
     if (!one.command().empty()) out << below << Shown(one.command()) << '\n';
@@ -174,7 +176,8 @@ void PrintOverviewDestinations(const admin::OverviewResponse& overview, std::ost
 }
 
 void PrintOverview(const admin::OverviewResponse& overview, std::ostream& out) {
-  out << format("{}  {}  {}\n", Shown(overview.name()), Shown(overview.headline()),
+  out << format("{}  {}  {}\n", Shown(overview.name()),
+                Shown(NodeNames(overview.nodes()).In(overview.headline())),
                 TimeText(overview.at()));
   // A removed node has no figures.
   if (overview.nodes().empty()) return;

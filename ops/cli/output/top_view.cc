@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/text.h"
+#include "ops/cli/output/node_names.h"
 #include "ops/cli/output/overview_print.h"
 #include "ops/cli/output/table_print.h"
 
@@ -56,10 +57,11 @@ void AddWrapped(std::string_view label, std::string_view value, size_t width,
 // An empty `subject` selects all findings.
 void AddFindings(const admin::OverviewResponse& overview, const std::string& subject, size_t width,
                  std::vector<ScreenLine>& lines) {
+  const NodeNames names(overview.nodes());
   for (const admin::Concern& one : overview.concerns()) {
     if (!subject.empty() && one.subject() != subject) continue;
     lines.emplace_back();
-    AddWrapped(one.subject(), one.text(), width, lines);
+    AddWrapped(names.In(one.subject()), names.In(one.text()), width, lines);
     AddWrapped("Advice", one.advice(), width, lines);
     AddWrapped("Command", one.command(), width, lines);
   }
@@ -132,7 +134,7 @@ std::vector<ScreenLine> TopView::Lines(size_t height, size_t width) const {
   std::vector<ScreenLine> lines;
   if (!problem_.empty()) lines.push_back({Shown(problem_), ScreenLine::kReverse});
   lines.push_back({format("{}  {}", Shown(sorted.name()), TimeText(sorted.at()))});
-  lines.push_back({Shown(sorted.headline()), ScreenLine::kBold});
+  lines.push_back({Shown(NodeNames(sorted.nodes()).In(sorted.headline())), ScreenLine::kBold});
   AddSection(PrintOverviewQueue, sorted, lines);
   AddSection(PrintOverviewNodes, sorted, lines);
   const int selected = SelectedIn(sorted);

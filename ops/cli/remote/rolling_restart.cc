@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "node/common/cluster_health.h"
 #include "node/common/member_settings.h"
+#include "ops/cli/output/node_names.h"
 #include "ops/cli/remote/contexts.h"
 #include "ops/cli/remote/remote_node.h"
 #include "ops/cli/remote/restart_lease.h"
@@ -61,7 +62,9 @@ class RollingRestart {
                  const std::function<void(const std::string&)>& say, const RemoteNode& first)
       : options_(options),
         context_(context),
-        say_(say),
+        say_([&say, names = NodeNames(first.cluster.nodes())](const std::string& line) {
+          say(names.In(line));
+        }),
         cluster_(first.cluster),
         candidates_(AdminAddresses(context)),
         lease_([this](const admin::RestartLockRequest& request) { return SendLock(request); }) {
@@ -363,7 +366,7 @@ class RollingRestart {
 
   const RollingOptions& options_;
   const admin::AdminBundle& context_;
-  const std::function<void(const std::string&)>& say_;
+  const std::function<void(const std::string&)> say_;
   admin::ClusterStatusResponse cluster_;
   std::vector<std::string> candidates_;  // Constant once the lease's thread runs.
   std::map<uint64_t, std::string> addresses_;
@@ -381,14 +384,16 @@ absl::Status RunRollingRestart(const RollingOptions& options, const admin::Admin
   HOLDFAST_ASSIGN_OR_RETURN(const RemoteNode first, ChooseNode(AdminAddresses(context), context));
   const absl::Status status = RollingRestart(options, context, say, first).Run(report);
   report->set_done(status.ok());
-  return status.ok() ? status : absl::AbortedError(status.message());
+  return status.ok() ? status
+                     : absl::AbortedError(NodeNames(first.cluster.nodes()).In(Message(status)));
 }
 
 absl::Status RestartRemoteNode(const RollingOptions& options, const admin::AdminBundle& context,
                                const std::function<void(const std::string&)>& say) {
   HOLDFAST_ASSIGN_OR_RETURN(const RemoteNode node, ChooseNode({context.addresses(0)}, context));
   const absl::Status status = RollingRestart(options, context, say, node).RunOnFirstNode();
-  return status.ok() ? status : absl::AbortedError(status.message());
+  return status.ok() ? status
+                     : absl::AbortedError(NodeNames(node.cluster.nodes()).In(Message(status)));
 }
 
 }  // namespace holdfast::cli

@@ -1,7 +1,6 @@
 #include "ops/cli/setup/secrets_key.h"
 
 #include <openssl/sha.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -14,7 +13,6 @@
 
 #include "base/ascii.h"
 #include "base/characters.h"
-#include "base/check.h"
 #include "base/text.h"
 #include "base/utf16.h"
 #include "node/common/new_file.h"
@@ -22,23 +20,12 @@
 namespace holdfast::cli {
 namespace {
 
-constexpr std::string_view kKeyFileHeader =
-    "# The key that encrypts the cluster's secrets. It must be the same on all nodes. Keep a copy "
-    "in\n"
-    "# a safe place: without it the cluster's passwords and signing keys are lost.\n";
-
 using Key = std::array<unsigned char, 32>;
 
 std::string KeyLine(const Key& key) {
   std::string line;
   for (const unsigned char byte : key) line += format("{:02x}", byte);
   return line + "\n";
-}
-
-std::string NewKeyLine() {
-  Key key{};
-  HOLDFAST_CHECK(getrandom(key.data(), key.size(), 0) == static_cast<ssize_t>(key.size()));
-  return KeyLine(key);
 }
 
 absl::Status SystemError(const std::string& path) {
@@ -88,11 +75,6 @@ absl::StatusOr<std::vector<Key>> ReadKeys(const std::string& path) {
 }
 
 }  // namespace
-
-absl::Status CreateSecretsKey(const std::string& path) {
-  return WriteNewFile(path, format("{}{}", kKeyFileHeader, NewKeyLine()),
-                      {.secret = true, .for_node = true});
-}
 
 absl::Status RotateSecretsKey(const std::string& path) {
   HOLDFAST_ASSIGN_OR_RETURN(const std::string old, ReadKeyFile(path));

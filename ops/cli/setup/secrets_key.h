@@ -9,12 +9,10 @@
 #include <vector>
 
 #include "base/status.h"
+#include "node/common/key_file.h"
 
 namespace holdfast::cli {
 
-// Creates a file with one key. If root creates it, the directory's group, which the node's user is
-// in, may read it.
-absl::Status CreateSecretsKey(const std::string& path);
 // Inserts a new key before the existing ones.
 absl::Status RotateSecretsKey(const std::string& path);
 // Appends those keys of the file `source` that `path` lacks, and returns their number. It creates

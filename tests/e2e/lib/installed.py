@@ -147,7 +147,7 @@ class Site(contextlib.ExitStack):
     """Node N is relayN.DOMAIN at 10.231.0.N, and `shared_name` has the addresses of the first three.
 
     With `local`, a single node shares the test's network instead, and so reaches servers on 127.0.0.1.
-    `zone` is the DNS, `sink` receives at `next_hop`, and `tls` has the options for `certificate`, which names all hosts.
+    `zone` is the DNS, `sink` receives at `next_hop`, and `tls` has the options for `certificate`, with all names.
     """
 
     def __init__(self, local: bool = False, domain: str = "example.com", environment: dict[str, str] | None = None):
