@@ -178,7 +178,7 @@ def another_key_is_refused_by_name(world: World) -> str:
     for node in world.new.nodes:
         if node is world.new.nodes[-1]:
             lacking = refusal(world.new.nodes[1], "restore", str(world.backup))
-            expect("node 3 has a different one" in lacking, lacking)
+            expect("node 3 (node3.test) has a different one" in lacking, lacking)
         holdfast("secret", "key", "add", world.key, "--file", node.directory / KEY_FILE)
     return said
 

@@ -143,7 +143,7 @@ def two_wiped_nodes_change_nothing(world):
     others[0].kill()
     statements.wait_for(first, "node_silent")
     refused = first.cli("node", "rebuild", check=False)
-    expect(refused.returncode == 1 and "node 2 is down" in refused.stderr, refused.stderr)
+    expect(refused.returncode == 1 and "node 2 (node2.test) is down" in refused.stderr, refused.stderr)
     for node in others:
         wipe(node)
     for node, other in zip(others, (3, 2)):

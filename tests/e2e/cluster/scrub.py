@@ -114,7 +114,7 @@ def a_node_with_an_unreadable_table_does_not_count(world):
     expect(code == 1 and "cannot repair" in errors and "Input/output error" in errors, errors)
     for node, command, text in ((third, "overview", "Another failure would lose quorum"),
                                 (third, "overview", "damage that is not repaired"),
-                                (third, "status", "node 2 has a damaged store"),
+                                (third, "status", "node 2 (node2.test) has a damaged store"),
                                 (second, "cluster status", "tolerates no further failure")):
         wait_says(node, command, text)
     cases.wait_until(lambda: third.metric("holdfast_nodes_may_fail") == 0, PATIENCE, "the metric")
@@ -131,7 +131,7 @@ def two_damaged_copies_are_repaired_before_the_third_is_lost(world):
     first.kill()
     world.deliver(second)
     code, _, errors = scrub(second)
-    expect(code == 1 and "node 1: it does not answer" in errors, errors)
+    expect(code == 1 and "node 1 (node1.test): it does not answer" in errors, errors)
     return f"{len(world.sent)} arrived"
 
 

@@ -119,10 +119,10 @@ class Trial:
     def every_node_needs_the_secrets_key(self):
         first, _, third = self.nodes
         importing = ("tls", "import", *map(str, self.own))
-        wait_says(first, "but node 3 has none", *importing)
-        wait_says(first, "but node 3 has none", "user", "add", "billing")
+        wait_says(first, "but node 3 (node3.test) has none", *importing)
+        wait_says(first, "but node 3 (node3.test) has none", "user", "add", "billing")
         third.cli("secret", "key", "create", "--file", str(third.key))
-        wait_says(first, "but node 3 has a different one", *importing)
+        wait_says(first, "but node 3 (node3.test) has a different one", *importing)
         shutil.copy(first.key, third.key)
         wait_until(lambda: first.cli("user", "add", "billing", check=False).returncode == 0, SECONDS, "the user")
         with smtplib.SMTP("127.0.0.1", first.mixed, "client.test", SECONDS) as client:
@@ -191,7 +191,7 @@ class Trial:
 
     def an_unheard_node_blocks_a_new_name_but_no_renewal(self):
         new = ("tls", "import", *map(str, self.ca.issue("new.test")))
-        wait_says(self.first, "but node 3 does not answer", *new)
+        wait_says(self.first, "but node 3 (node3.test) does not answer", *new)
         self.first.cli(*new, "--force")
         self.own = self.ca.issue(*HOSTS)
         said = run_hook(self.first, RENEWED_LINEAGE=f"{self.own[0].parent}/")

@@ -64,7 +64,7 @@ def one_build_has_nothing_to_raise(world):
         cases.expect_equal((status["feature_level"], status["feature_level_possible"]), (1, 1), "level, and possible")
         refuses(node, "the cluster is at feature level 1 already, and not all of its nodes support a higher one")
         refuses(node, "the cluster is at feature level 1 already", "--to", "1")
-        refuses(node, "node 1 runs version", "--to", "2")
+        refuses(node, "node 1 (node1.test) runs version", "--to", "2")
     cases.expect("feature level 1\n" in world.node(1).cli("cluster", "status").stdout, "the text for people")
     wait_level(world.cluster, 1)
 
@@ -76,15 +76,15 @@ def nodes_are_upgraded_in_turn(world):
 
     def raise_is_refused(*numbers):
         for by in cluster.nodes:
-            refuses(by, f"node {numbers[0]} runs version", "--to", "2")
+            refuses(by, f"node {numbers[0]} (node{numbers[0]}.test) runs version", "--to", "2")
             refuses(by, old_speaks, "--to", "2")
             refuses(by, "not all of its nodes support a higher one")
             cases.expect_equal(cluster.status(by)["feature_level_possible"], 1, f"possible with {numbers} of the old build")
 
     def nobody_knows_of_node_2():
         for by in (1, 3):
-            refuses(world.node(by), "node 2 is unreachable", "--to", "2")
-            refuses(world.node(by), "node 2 is unreachable")
+            refuses(world.node(by), "node 2 (node2.test) is unreachable", "--to", "2")
+            refuses(world.node(by), "node 2 (node2.test) is unreachable")
         cases.expect_equal(cluster.status(world.node(1))["feature_level_possible"], 1, "possible with a node away")
 
     acknowledged = change_build(world, 1, TODAY)
@@ -124,7 +124,7 @@ def the_level_is_raised_under_load(world):
     result = world.settle(loads.acknowledged(), "raise")
     cases.expect_equal(result.duplicates, 0, "duplicates")
     refuses(world.node(1), "the cluster is at feature level 2 already", "--to", "2")
-    refuses(world.node(1), "node 1 runs version", "--to", "7")
+    refuses(world.node(1), "node 1 (node1.test) runs version", "--to", "7")
     return f"{result.line()}; equal replicas: {cluster.compare_replicas()}"
 
 

@@ -4,16 +4,12 @@ two servers one is away. See follow.py for where all of it runs.
   ops/dev run tests/e2e/guides/balancer.py
 """
 
-import os
-import pathlib
 import re
 import shlex
 import subprocess
 import sys
-import tempfile
 
 import cases
-import guide as guide_module
 import guide_site
 import harness
 import netns
@@ -23,15 +19,8 @@ from cases import expect, wait_until
 
 PAGE = harness.ROOT / "docs/guides/load-balancer.md"
 BLOCK = re.compile(r"^```\n(.*?)^```", re.M | re.S)
-NODE = """data_dir: "/var/lib/holdfast"
-hostname: "mail1.example.com"
-user: "holdfast"
-policy_file: "/etc/holdfast/policy.textproto"
-"""
-POLICY = """postmaster_address: "admin@example.com"
-trusted_networks: "192.0.2.0/24"
-relay_domains { domain: "example.com" }
-"""
+SETUP = ("holdfast setup --role smarthost --hostname mail1.example.com --postmaster admin@example.com "
+         "--trust 192.0.2.0/24 --yes")
 FRIEND, STRANGER = "192.0.2.50", "198.51.100.9"
 
 
@@ -71,26 +60,21 @@ def main() -> int:
     counter = cases.Cases()
     netns.require()
     guide_site.make_room()
-    files = {"": {guide_site.NODE_FILE: NODE + block("proxy_from"), "/etc/holdfast/policy.textproto": POLICY}}
-    with netns.Links() as links, tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder:
-        os.chmod(folder, 0o755)
-        place = guide_site.Place(guide_module.Guide("balancer", files, [], {}, []), links, pathlib.Path(folder))
-        # The load balancer's own addresses, and from which one it speaks to nodes. That one stands in the node file,
-        # and is not the node's all the same.
-        tools.must(*links.host(1).enter, "ip", "addr", "del", "10.0.0.5/32", "dev", "eth0")
-        tools.must("ip", "route", "del", "10.0.0.5/32")
+    with guide_site.Place({"mail1.example.com": "10.0.0.1"}) as place:
+        machine = place.setup(SETUP)
+        place.apply_services(block("proxy_from"))
+        # The load balancer's own addresses, and from which one it speaks to nodes.
         for address in ("203.0.113.5", "10.0.0.5"):
             tools.must("ip", "addr", "add", f"{address}/32", "dev", "lo")
-        tools.must("ip", "route", "replace", "10.0.0.1/32", "via", links.host(1).address, "src", "10.0.0.5")
-        configuration = pathlib.Path(folder, "haproxy.cfg")
+        tools.must("ip", "route", "replace", "10.0.0.1/32", "via", machine.host.address, "src", "10.0.0.5")
+        configuration = place.folder / "haproxy.cfg"
         configuration.write_text(block("listen smtp"))
-        with place:
-            balancer = subprocess.Popen([str(unpacked.find("holdfast-unpacked/haproxy/usr/sbin/haproxy")), "-db", "-f",
-                                         str(configuration)], stderr=subprocess.DEVNULL)
-            for case in (a_stranger_is_one, nobody_comes_past_it, health_checks_are_quiet):
-                counter.run(f"guide: {case.__name__.replace('_', ' ')}", case, place)
-            balancer.terminate()
-            balancer.wait()
+        balancer = subprocess.Popen([str(unpacked.find("holdfast-unpacked/haproxy/usr/sbin/haproxy")), "-db", "-f",
+                                     str(configuration)], stderr=subprocess.DEVNULL)
+        for case in (a_stranger_is_one, nobody_comes_past_it, health_checks_are_quiet):
+            counter.run(f"guide: {case.__name__.replace('_', ' ')}", case, place)
+        balancer.terminate()
+        balancer.wait()
     return counter.finish()
 
 

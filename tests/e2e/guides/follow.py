@@ -1,28 +1,25 @@
-"""Follows the guides to the letter: writes their files where they say, starts the machines, keeps every promise of
-their tables with a real client, and runs their commands. The page itself says what to do (see guide.py), so a new text
-needs no new test.
+"""Follows the guides to the letter: runs their `holdfast setup`, writes their files, applies their policy, keeps every
+promise of their tables with a real client, and runs their other commands. The page itself says what to do (see
+guide.py), so a new text needs no new test.
 
-Each machine has a network namespace with the addresses that its node file names, and its own /etc/holdfast and
+Each machine has a network namespace with the guide's address, and its own /etc/holdfast and
 /var/lib/holdfast; the rest of the world (guide_world.py) is the namespace of this process.
 
-  ops/dev run tests/e2e/guides/follow.py [GUIDE.md ...]
+  ops/dev run tests/e2e/guides/follow.py [GUIDE ...]
 """
 
-import os
-import pathlib
 import re
 import sys
-import tempfile
 
 import cases
 import guide as guide_module
 import harness
 import netns
 from guide_site import QUEUE_ID, Place, keep_promise, make_room, swaks
-from tools import must
 
 # smarthost-pair is followed by grow.py, and the guides for a backup MX by backup_mx.py.
-GUIDES = ("smarthost", "bulk-relay", "streams")
+GUIDES = {"smarthost": {"relay.example.com": "192.0.2.10"}, "bulk-relay": {"out.example.com": "192.0.2.30"},
+          "streams": {"out.example.com": "192.0.2.30"}}
 
 
 def run_commands(place, block):
@@ -38,34 +35,28 @@ def run_commands(place, block):
 
 def waiting(place):
     """The queue id of a message that is held before it can leave: its host is away."""
-    _, said = swaks(place.guide.promises[0].client, place.entrances()[0], "postmaster", "an example")
+    _, said = swaks(place.guide.promises[0].client, place.machines[0].address, "postmaster", "an example")
     return QUEUE_ID.search(said).group(1)
 
 
-def follow(counter, path, links):
-    guide = guide_module.read(path)
-    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder:
-        os.chmod(folder, 0o755)
-        place = Place(guide, links, pathlib.Path(folder))
-        with place:
-            cases.expect(guide.promises, "the guide promises nothing: where is its table?")
-            for number, promise in enumerate(guide.promises):
-                counter.run(f"{guide.name}: {promise.client} to {promise.recipient}", keep_promise, place, promise,
-                            number)
-            for block in guide.commands:
-                counter.run(f"{guide.name}: {block.strip().splitlines()[-1]}", run_commands, place, block)
+def follow(counter, name):
+    guide = guide_module.read(harness.ROOT / f"docs/guides/{name}.md")
+    setup, apply_policy, *commands = guide.commands
+    with Place(GUIDES[name], guide) as place:
+        place.setup(setup).must(apply_policy)
+        cases.expect(guide.promises, "the guide promises nothing: where is its table?")
+        for number, promise in enumerate(guide.promises):
+            counter.run(f"{name}: {promise.client} to {promise.recipient}", keep_promise, place, promise, number)
+        for block in commands:
+            counter.run(f"{name}: {block.strip().splitlines()[-1]}", run_commands, place, block)
 
 
 def main():
     counter = cases.Cases()
     netns.require()
     make_room()
-    paths = [pathlib.Path(name) for name in sys.argv[1:]] or \
-            [harness.ROOT / f"docs/guides/{name}.md" for name in GUIDES]
-    for path in paths:
-        with netns.Links() as links:
-            counter.run(f"{path.stem}: from the first file to the last command", follow, counter, path, links)
-        must("ip", "link", "del", "hub")
+    for name in sys.argv[1:] or GUIDES:
+        counter.run(f"{name}: from the first command to the last", follow, counter, name)
     return counter.finish()
 
 

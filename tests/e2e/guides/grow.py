@@ -7,13 +7,10 @@ vote: they would be worse than one.
 """
 
 import json
-import os
-import pathlib
 import re
 import shutil
 import smtplib
 import sys
-import tempfile
 import threading
 import time
 
@@ -47,41 +44,6 @@ class World(guide_world.World):
             names = [host for host, known in ADDRESSES.items() if known == address]
             return dns_responder.Answer(tuple((PTR, f"{host}.example.com") for host in names))
         return super().get(name, default)
-
-
-class Place(guide_site.Place):
-    """Three machines with the programs and nothing else."""
-
-    def __init__(self, page: guide_module.Guide, links: netns.Links, folder: pathlib.Path):
-        self.guide = page
-        self.folder = folder
-        self.environment = {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}"}
-        for program in ("node/holdfastd", "ops/cli/holdfast"):
-            shutil.copy(harness.find_binary(program), folder)
-        self.machines = [self._machine(name, address, links.host(number))
-                         for number, (name, address) in enumerate(ADDRESSES.items(), 1)]
-        for machine in self.machines:
-            guide_site.connect(machine, self.machines)
-        hosts = {f"{name}.example.com": address for name, address in ADDRESSES.items()}
-        self.world = World(hosts, page.mail_hosts, set(), folder)
-
-    def _machine(self, name: str, address: str, host: netns.Host) -> guide_site.Machine:
-        folder = self.folder / name
-        for part in ("etc", "lib"):
-            (folder / part).mkdir(parents=True)
-        tools.must("chgrp", "holdfast", folder / "etc")
-        (folder / "etc").chmod(0o750)
-        # What it listens on, for who wants to know its addresses.
-        return guide_site.Machine(name, host, folder, f'"{address}:25"', self.environment)
-
-    def _start(self) -> None:
-        """How the machines start is what the page is about."""
-        for promise in self.guide.promises:
-            if promise.goes_to:
-                self.world.address_of(promise.goes_to)  # No DNS question names those that stand in a route.
-
-    def machine(self, name: str) -> guide_site.Machine:
-        return next(machine for machine in self.machines if machine.name == name)
 
 
 class Load:
@@ -122,7 +84,7 @@ class Load:
 
 
 class Growth:
-    def __init__(self, place: Place):
+    def __init__(self, place: guide_site.Place):
         self.place = place
         self.load: Load | None = None
         self.restarted = (0.0, 0.0)  # When relay1 was away.
@@ -209,7 +171,7 @@ class Growth:
         wait_until(lambda: self.learns(2), SECONDS, lambda: f"node 2 has caught up: {self.status()['groups'][:2]}")
         wait_until(lambda: self.voters() == {1}, SECONDS, lambda: f"one votes: {self.status()['groups'][:2]}")
         said = self.place.machine("relay1").run("holdfast cluster status").stdout
-        expect("single node" in said and "node 2 is a learner" in said, said)
+        expect("single node" in said and "node 2 (relay2.example.com) is a learner" in said, said)
         again = self.say("relay2", 0)
         expect("set up node 3" in again and "inconclusive" not in again, again)
         return said.splitlines()[1]
@@ -289,9 +251,10 @@ class Growth:
         expect_equal([(one["name"], one["problem"]) for one in secrets], [("provider", "")], "secrets on node 4")
 
 
-def follow_the_page(counter: cases.Cases, links: netns.Links, folder: pathlib.Path) -> None:
+def follow_the_page(counter: cases.Cases) -> None:
     page = guide_module.read(PAGE)
-    with Place(page, links, folder) as place:
+    hosts = {f"{name}.example.com": address for name, address in ADDRESSES.items()}
+    with guide_site.Place(hosts, page, World) as place:
         tools.must("ip", "addr", "add", "192.0.2.50/32", "dev", "lo")
         growth = Growth(place)
         steps = (("setup makes a node that sends", growth.the_first_node),
@@ -317,9 +280,7 @@ def main() -> int:
     counter = cases.Cases()
     netns.require()
     guide_site.make_room()
-    with netns.Links() as links, tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder:
-        os.chmod(folder, 0o755)
-        follow_the_page(counter, links, pathlib.Path(folder))
+    follow_the_page(counter)
     return counter.finish()
 
 

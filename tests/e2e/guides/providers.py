@@ -12,12 +12,9 @@ import base64
 import dataclasses
 import json
 import logging
-import os
-import pathlib
 import re
 import subprocess
 import sys
-import tempfile
 import typing
 import urllib.parse
 import warnings
@@ -46,17 +43,8 @@ TOKEN = "eyJ0b2tlbg"
 IMPLICIT_TLS_PORT, HTTPS_PORT = 465, 443
 TOKEN_HOSTS = "login.microsoftonline.com oauth2.googleapis.com"
 
-NODE = """data_dir: "/var/lib/holdfast"
-hostname: "relay.shop.example"
-listeners { address: "192.0.2.10:25" roles: MX roles: SUBMISSION }
-user: "holdfast"
-policy_file: "/etc/holdfast/policy.textproto"
-"""
-POLICY = """mail_name: "shop.example"
-postmaster_address: "admin@shop.example"
-trusted_networks: "127.0.0.0/8"
-trusted_networks: "192.0.2.0/24"
-"""
+SETUP = ("holdfast setup --role smarthost --hostname relay.shop.example --postmaster admin@shop.example "
+         "--trust 192.0.2.0/24 --yes")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -197,46 +185,36 @@ def set_up(place: guide_site.Place, lines: str, commands: str) -> str:
     """What the page wants done; returns what the commands said."""
     machine = place.machines[0]
     (machine.folder / "relay-key.json").write_text(service_account())
-    (machine.folder / "policy.textproto").write_text(POLICY + lines)
+    (machine.folder / "policy.textproto").write_text(machine.must("holdfast policy show") + lines)
     run = machine.run(TYPED_SECRET.sub(rf"\g<0> <<< '{PASSWORD}'", commands))
     cases.expect(run.returncode == 0, f"{commands}: {run.stdout}{run.stderr}")
     return run.stdout
 
 
-def try_provider(provider: Provider, lines: str, commands: str, links: netns.Links) -> None:
-    # The certificate has every name in these texts.
-    files = {"": {"/etc/holdfast/node.textproto": NODE,
-                  "/etc/holdfast/policy.textproto": f"{POLICY}# {provider.host} {TOKEN_HOSTS}\n"}}
-    guide = guide_module.Guide("providers", files, [], {}, [])
-    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder:
-        os.chmod(folder, 0o755)
-        place = guide_site.Place(guide, links, pathlib.Path(folder),
-                                 lambda *arguments: ProviderWorld(provider, *arguments))
-        # Before the start, as on a machine where the page is followed in its order.
-        machine = place.machines[0]
-        run = machine.run("holdfast secret key create")
-        cases.expect(run.returncode == 0, run.stderr)
-        with place:
-            said = set_up(place, lines, commands)
-            cases.expect(provider.host in said and "FAILED" not in said, said)
-            there = place.world.address_of(provider.host)
-            send("anna@example.net", "by the provider")
-            cases.wait_until(lambda: guide_site.came(place, "by the provider") == [there], guide_site.MAIL_SECONDS,
-                             lambda: f"mail at {provider.host}:\n{place.said()[-1500:]}")
-            cases.expect(all(place.world.logins), "a login was refused")
-            send("nobody@example.net", "a bounce")
-            by_provider = provider.takes_notices and not provider.refuses_null
-            way = there if by_provider else place.world.address_of("mx.shop.example")
-            cases.wait_until(lambda: [one for one in place.world.arrivals()
-                                      if one.recipient == SENDER and one.address == way], guide_site.MAIL_SECONDS,
-                             lambda: f"a notice by its way:\n{place.said()[-1500:]}")
-            notices = len(place.world.arrivals())
-            send("later@example.net", "later")
-            cases.wait_until(lambda: "event=deferred" in place.said(), guide_site.MAIL_SECONDS,
-                             lambda: f"a deferral:\n{place.said()[-1500:]}")
-            listed = json.loads(machine.run("holdfast queue list --output json").stdout)
-            cases.expect_equal(len(listed["messages"]), 1, "messages that wait")
-            cases.expect_equal(len(place.world.arrivals()), notices, "arrivals: what means later was returned")
+def try_provider(provider: Provider, lines: str, commands: str) -> None:
+    with guide_site.Place({"relay.shop.example": "192.0.2.10"}, names=(provider.host, *TOKEN_HOSTS.split()),
+                          make_world=lambda *arguments: ProviderWorld(provider, *arguments)) as place:
+        machine = place.setup(SETUP)
+        said = set_up(place, lines, commands)
+        cases.expect(provider.host in said and "FAILED" not in said, said)
+        there = place.world.address_of(provider.host)
+        send("anna@example.net", "by the provider")
+        cases.wait_until(lambda: guide_site.came(place, "by the provider") == [there], guide_site.MAIL_SECONDS,
+                         lambda: f"mail at {provider.host}:\n{place.said()[-1500:]}")
+        cases.expect(all(place.world.logins), "a login was refused")
+        send("nobody@example.net", "a bounce")
+        by_provider = provider.takes_notices and not provider.refuses_null
+        way = there if by_provider else place.world.address_of("mx.shop.example")
+        cases.wait_until(lambda: [one for one in place.world.arrivals()
+                                  if one.recipient == SENDER and one.address == way], guide_site.MAIL_SECONDS,
+                         lambda: f"a notice by its way:\n{place.said()[-1500:]}")
+        notices = len(place.world.arrivals())
+        send("later@example.net", "later")
+        cases.wait_until(lambda: "event=deferred" in place.said(), guide_site.MAIL_SECONDS,
+                         lambda: f"a deferral:\n{place.said()[-1500:]}")
+        listed = json.loads(machine.run("holdfast queue list --output json").stdout)
+        cases.expect_equal(len(listed["messages"]), 1, "messages that wait")
+        cases.expect_equal(len(place.world.arrivals()), notices, "arrivals: what means later was returned")
 
 
 def ways_of(name: str) -> list[tuple[str, str]]:
@@ -261,10 +239,8 @@ def main() -> int:
     counter.run("each page is short, linked and followed", each_page_is_short_linked_and_followed)
     for name, providers in PROVIDERS.items():
         for provider, (lines, commands) in zip(providers, ways_of(name)):
-            with netns.Links() as links:
-                counter.run(f"provider: {name}{' by token' if provider.token_url else ''}", try_provider, provider,
-                            lines, commands, links)
-            tools.must("ip", "link", "del", "hub")
+            counter.run(f"provider: {name}{' by token' if provider.token_url else ''}", try_provider, provider, lines,
+                        commands)
     return counter.finish()
 
 

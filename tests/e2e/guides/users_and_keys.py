@@ -4,20 +4,17 @@ own, and each step is tried by a client. See follow.py for where all of it runs.
   ops/dev run tests/e2e/guides/users_and_keys.py
 """
 
-import os
 import pathlib
 import re
 import shlex
 import subprocess
 import sys
-import tempfile
 
 import dkim
 from aiosmtpd import smtp
 
 import cases
 import dns_responder
-import guide as guide_module
 import guide_site
 import guide_world
 import harness
@@ -32,17 +29,8 @@ CELL = re.compile(r"^\| [^|]+ \| `(holdfast [^`]+)`", re.M)  # "| you want | `ho
 ZONE_LINE = re.compile(r"^(\S+)\. IN (TXT|CNAME) (.*)$", re.M)
 RELAY, COLLEAGUE, SHOP, GUESSER = "192.0.2.10", "192.0.2.50", "10.1.2.3", "198.51.100.9"
 DOMAINS = 1000  # "A thousand domains".
-NODE = f"""data_dir: "/var/lib/holdfast"
-hostname: "relay.example.com"
-user: "holdfast"
-policy_file: "/etc/holdfast/policy.textproto"
-ready_address: "{RELAY}:7081"
-"""
-POLICY = """mail_name: "example.com"
-postmaster_address: "admin@example.com"
-trusted_networks: "127.0.0.0/8"
-trusted_networks: "192.0.2.0/24"
-"""
+SETUP = ("holdfast setup --role smarthost --hostname relay.example.com --postmaster admin@example.com "
+         "--trust 192.0.2.0/24 --tls-file cert.pem key.pem --submission --yes")
 
 
 class Handler(guide_world.Handler):
@@ -86,7 +74,6 @@ class Reader:
         self.place = place
         self.machine = place.machines[0]
         self.password = ""
-        self._policy = POLICY
         self._blocks = {page: BLOCK.findall((PAGES / f"{page}.md").read_text()) for page in ("users", "dkim")}
 
     @property
@@ -105,8 +92,7 @@ class Reader:
         return str(run.stdout)
 
     def add_to_policy(self, lines: str) -> None:
-        self._policy += lines
-        (self.machine.folder / "etc/policy.textproto").write_text(self._policy)
+        (self.machine.folder / "etc/policy.textproto").write_text(self.run("holdfast policy show") + lines)
         self.run("holdfast policy apply /etc/holdfast/policy.textproto --comment guide")
 
     def swaks(self, source: str, *options: str) -> tuple[int, str]:
@@ -163,7 +149,7 @@ def programs_of_the_table(reader: Reader) -> None:
     """As the table has their settings, but for the password; each believes the node's certificate."""
     text = (PAGES / "users.md").read_text().replace("hf_7qm2...", reader.password)
     rows = {name: re.findall("`([^`]+)`", row) for name, row in re.findall(r"^\| ([^|]+) \| (.*) \|$", text, re.M)}
-    certificate = str(reader.machine.folder / "etc/relay.pem")
+    certificate = str(reader.machine.folder / "cert.pem")
     sender, to = "news@shop.example", "{}@elsewhere.example"
     smtplib_words = rows["Python's smtplib"]
     msmtp = shlex.split(rows["msmtp"][0])
@@ -255,19 +241,13 @@ def main() -> int:
     counter = cases.Cases()
     netns.require()
     guide_site.make_room()
-    listeners = next(text for text in BLOCK.findall((PAGES / "users.md").read_text()) if "listeners" in text)
-    files = {"": {"/etc/holdfast/node.textproto": NODE + re.sub(" +#.*", "", listeners),
-                  "/etc/holdfast/policy.textproto": POLICY}}
-    with netns.Links() as links, tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder:
-        os.chmod(folder, 0o755)
-        place = guide_site.Place(guide_module.Guide("users", files, [], {}, []), links, pathlib.Path(folder), World)
+    with guide_site.Place({"relay.example.com": RELAY}, make_world=World) as place:
+        place.setup(SETUP)
         reader = Reader(place)
-        reader.run("holdfast secret key create")
-        with place:
-            for case in (a_user, programs_of_the_table, what_you_may_want, a_machine_without_password,
-                         fail2ban_sees_who_guesses, one_domain, a_thousand_domains, a_customer_publishes_once,
-                         more_signatures, new_keys):
-                counter.run(f"guide: {case.__name__.replace('_', ' ')}", case, reader)
+        for case in (a_user, programs_of_the_table, what_you_may_want, a_machine_without_password,
+                     fail2ban_sees_who_guesses, one_domain, a_thousand_domains, a_customer_publishes_once,
+                     more_signatures, new_keys):
+            counter.run(f"guide: {case.__name__.replace('_', ' ')}", case, reader)
     return counter.finish()
 
 

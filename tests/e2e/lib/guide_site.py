@@ -1,13 +1,16 @@
 """The machines of a guide, each in namespaces of its own, with the guide's files, addresses and commands."""
 
+import contextlib
 import dataclasses
 import os
 import pathlib
 import re
 import shutil
 import subprocess
+import tempfile
 
 import cases
+import certs
 import guide_world
 import harness
 import netns
@@ -15,7 +18,6 @@ from tools import must
 
 NODE_FILE = "/etc/holdfast/node.textproto"
 ETC, DATA = "/etc/holdfast", "/var/lib/holdfast"
-IPV4 = re.compile(r"\b\d{1,3}(?:\.\d{1,3}){3}\b")
 NAME = re.compile(r"\b(?:[a-z0-9-]+\.)+(?:com|net|org|example|test)\b")
 # Binds a machine's folders over those of this process's own mount namespace, then becomes the command.
 ENTER = f'mount --bind "$0/etc" {ETC} && mount --bind "$0/lib" {DATA} && exec "$@"'
@@ -40,26 +42,20 @@ def make_room():
         with open(file, "a", encoding="ascii") as known:
             known.write(line)
     pathlib.Path("/etc/resolv.conf").write_text(f"nameserver {netns.HUB}\n")
+    if os.path.isdir("/run/systemd"):  # `holdfast setup` must not start a service on the real machine.
+        must("mount", "-t", "tmpfs", "tmpfs", "/run/systemd")
 
 
 @dataclasses.dataclass
 class Machine:
-    """One on which the guide runs holdfastd."""
+    """One without systemd, on which the guide runs holdfastd. See installed.py for machines with a supervisor."""
 
     name: str
     host: netns.Host
     folder: pathlib.Path
-    node_text: str
+    address: str
     environment: dict
     process: subprocess.Popen | None = None
-
-    def addresses(self):
-        """Those of its own that clients and peers use, as its node file has them; the first one sends."""
-        own = [match for line in self.node_text.splitlines() if "peers" not in line for match in IPV4.findall(line)]
-        return [address for address in dict.fromkeys(own) if address != "0.0.0.0" and not address.startswith("127.")]
-
-    def hostname(self):
-        return re.search(r'^hostname: "([^"]+)"', self.node_text, re.M).group(1)
 
     def command(self, *words):
         return [*self.host.enter, "unshare", "--mount", "sh", "-c", ENTER, str(self.folder), *words]
@@ -68,6 +64,21 @@ class Machine:
         """In its own folder, where `--out ca` harms nobody."""
         return subprocess.run(self.command("bash", "-ec", script), capture_output=True, text=True, timeout=120,
                               env=self.environment, cwd=self.folder, check=False)
+
+    def must(self, script):
+        run = self.run(script)
+        cases.expect(run.returncode == 0, f"{script} ended with {run.returncode}:\n{run.stdout}{run.stderr}")
+        return run.stdout
+
+    def stop(self):
+        if self.process is not None:
+            self.process.terminate()
+            self.process.wait(harness.STOP_SECONDS)
+
+    def restart(self):
+        self.stop()
+        self.start()
+        cases.wait_until(self.ready, START_SECONDS, lambda: f"ready:\n{self.log()[-2000:]}")
 
     def start(self):
         check = self.run(f"holdfastd --config {NODE_FILE} --check")
@@ -85,105 +96,76 @@ class Machine:
 
 
 def connect(machine, machines):
-    """Gives it the addresses of its node file, where the others and the world find them."""
-    for address in machine.addresses():
-        must(*machine.host.enter, "ip", "addr", "add", f"{address}/32", "dev", "eth0")
-        must("ip", "route", "add", f"{address}/32", "via", machine.host.address)
-        for other in machines:
-            if other is not machine:
-                must(*other.host.enter, "ip", "route", "add", f"{address}/32", "via", machine.host.address)
-    source = ["src", machine.addresses()[0]] if machine.addresses() else []
-    must(*machine.host.enter, "ip", "route", "add", "default", "via", netns.HUB, *source)
+    """Gives it its address, where the others and the world find it."""
+    own = f"{machine.address}/32"
+    must(*machine.host.enter, "ip", "addr", "add", own, "dev", "eth0")
+    for enter in ((), *(other.host.enter for other in machines if other is not machine)):
+        must(*enter, "ip", "route", "add", own, "via", machine.host.address)
+    must(*machine.host.enter, "ip", "route", "add", "default", "via", netns.HUB, "src", machine.address)
 
 
-class Place:
-    """A guide's machines and the world around them."""
+class Place(contextlib.ExitStack):
+    """Machines with the programs, and with cert.pem and key.pem for their names, and the world around them.
 
-    def __init__(self, guide, links, folder, make_world=guide_world.World):
+    `hosts` has their addresses by name. The world's certificate covers `names`, and those in the guide's files."""
+
+    def __init__(self, hosts, guide=None, make_world=guide_world.World, names=()):
+        super().__init__()
         self.guide = guide
-        self.folder = folder
+        self.files = guide.files.get("", {}) if guide else {}
+        links = self.enter_context(netns.Links())
+        self.callback(must, "ip", "link", "del", "hub")
+        folder = self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(dir="/tmp")))
+        folder.chmod(0o755)
         self.environment = {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}",
                             "SSL_CERT_FILE": str(folder / "world.pem")}
         for program in ("node/holdfastd", "ops/cli/holdfast"):
             shutil.copy(harness.find_binary(program), folder)
-        common = guide.files.get("", {})
-        names = [name for name, files in guide.files.items() if NODE_FILE in files]
-        self.machines = [self._make(name, {**common, **guide.files[name]}, links.host(number))
-                         for number, name in enumerate(names, 1)]
+        names = {*names, *NAME.findall("".join(self.files.values()))}
+        self.world = self.enter_context(make_world(hosts, guide.mail_hosts if guide else {}, names, folder))
+        self.machines = [self._make(name, hosts[name], links.host(number)) for number, name in enumerate(hosts, 1)]
         for machine in self.machines:
             connect(machine, self.machines)
-            self._make_keys(machine)
-        texts = "".join(text for files in guide.files.values() for text in files.values())
-        hosts = {machine.hostname(): machine.addresses()[0] for machine in self.machines if machine.addresses()}
-        self.world = make_world(hosts, guide.mail_hosts, set(NAME.findall(texts)), folder)
-
-    def _make(self, name, files, host):
-        folder = self.folder / (name or "machine")
-        for part in ("etc", "lib"):
-            (folder / part).mkdir(parents=True)
-        for path, text in files.items():
-            cases.expect(path.startswith(ETC + "/"), f"a file that is not below {ETC}: {path}")
-            (folder / "etc" / path.removeprefix(ETC + "/")).write_text(text)
-        return Machine(name, host, folder, files[NODE_FILE], self.environment)
-
-    def _make_keys(self, machine):
-        """What the guides take for granted: certificates of the node's name, and of the cluster."""
-        node = re.search(r"^node_id: (\d+)", machine.node_text, re.M)
-        for certificate, key in re.findall(r'certificate_file: "([^"]+)"\s+key_file: "([^"]+)"', machine.node_text):
-            there = [machine.folder / "etc" / pathlib.Path(path).name for path in (certificate, key)]
-            authority = re.search(re.escape(key) + r'"\s+authority_file: "([^"]+)"', machine.node_text)
-            if authority:
-                self._make_node_key(machine, node.group(1), there, pathlib.Path(authority.group(1)).name)
-            else:
-                must(*guide_world.SELF_SIGNED, "-subj", f"/CN={machine.hostname()}", "-keyout", str(there[1]),
-                     "-out", str(there[0]))
-        for path in machine.folder.glob("etc/*"):
-            path.chmod(0o600)
-        must("chown", "-R", "holdfast:holdfast", str(machine.folder))
-
-    def _make_node_key(self, machine, number, there, authority):
-        holdfast, keys = str(self.folder / "holdfast"), self.folder / "ca"
-        if not keys.exists():
-            must(holdfast, "cert", "ca", "--out", str(keys))
-        made = self.folder / f"keys{number}"
-        hosts = ",".join([machine.hostname(), *machine.addresses()])
-        must(holdfast, "cert", "node", "--ca", str(keys), "--node", number, "--host", hosts, "--out", str(made))
-        shutil.copy(made / f"node{number}.pem", there[0])
-        shutil.copy(made / f"node{number}.key", there[1])
-        shutil.copy(keys / "ca.pem", machine.folder / "etc" / authority)
-
-    def __enter__(self):
-        self.world.__enter__()
-        try:
-            self._start()
-        except BaseException:
-            self.__exit__()
-            raise
-        return self
-
-    def _start(self):
-        for promise in self.guide.promises:
+            self.callback(machine.stop)
+        for promise in guide.promises if guide else ():
             if promise.goes_to:
                 self.world.address_of(promise.goes_to)  # Those that no DNS question names are there, too.
-        for machine in self.machines:
-            machine.start()
-        for machine in self.machines:
-            cases.wait_until(machine.ready, START_SECONDS, lambda machine=machine: f"ready:\n{machine.log()[-2000:]}")
 
-    def __exit__(self, *reason):
-        for machine in self.machines:
-            if machine.process is not None:
-                machine.process.terminate()
-                machine.process.wait(harness.STOP_SECONDS)
-        self.world.__exit__(*reason)
+    def _make(self, hostname, address, host):
+        folder = self.folder / hostname.partition(".")[0]
+        must("install", "-d", "-g", "holdfast", "-m", "750", folder / "etc")
+        must("install", "-d", "-o", "holdfast", "-g", "holdfast", "-m", "700", folder / "lib")
+        certs.self_signed(folder, hostname)
+        return Machine(folder.name, host, folder, address, self.environment)
 
-    def entrances(self):
-        """Where clients from outside can come in."""
-        return [machine.addresses()[0] for machine in self.machines if f'"{(machine.addresses() or ["-"])[0]}:25"' in
-                machine.node_text]
+    def machine(self, name):
+        return next(machine for machine in self.machines if machine.name == name)
+
+    def setup(self, command):
+        """Runs this `holdfast setup` before and after the first start, as it asks. The guide's lines for the node file
+        are added before the start, and its other files are written at the end."""
+        machine = self.machines[0]
+        machine.must(command)
+        with open(machine.folder / "etc/node.textproto", "a", encoding="utf-8") as file:
+            file.write(self.files.get(NODE_FILE, ""))
+        machine.restart()
+        machine.must(command)
+        self.write_files()
+        return machine
+
+    def write_files(self):
+        for path, text in self.files.items():
+            if path != NODE_FILE:
+                (self.machines[0].folder / "etc" / pathlib.Path(path).relative_to(ETC)).write_text(text)
+
+    def apply_services(self, text):
+        machine = self.machines[0]
+        (machine.folder / "services.textproto").write_text(text)
+        machine.must("holdfast apply services.textproto")
+        machine.restart()
 
     def said(self):
-        return "".join(machine.log() for machine in self.machines)
+        return "".join(machine.log() for machine in self.machines if machine.process)
 
 
 def swaks(client, server, recipient, subject):
@@ -197,7 +179,7 @@ def swaks(client, server, recipient, subject):
 
 def keep_promise(place, promise, number):
     subject = f"promise {number}"
-    server = place.entrances()[number % len(place.entrances())]
+    server = place.machines[number % len(place.machines)].address
     code, said = swaks(promise.client, server, promise.recipient, subject)
     if promise.refused:
         cases.expect(code != 0 and promise.refused in said, f"refused with `{promise.refused}`:\n{said}")

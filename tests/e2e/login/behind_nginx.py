@@ -94,7 +94,7 @@ class Site:
 def the_first_account_needs_the_key_on_all_nodes(site):
     def add():
         return site.nodes[0].cli("admin", "add", "first", "--role", "viewer", check=False).stderr
-    wait_until(lambda: "node 3 has none" in add(), SECONDS, "the refusal", poll=0.5)
+    wait_until(lambda: "node 3 (node3.test) has none" in add(), SECONDS, "the refusal", poll=0.5)
     shutil.copy(site.directory / "secrets.key", site.nodes[2].directory)
     wait_until(lambda: "Send this invitation" in add(), SECONDS, "the invitation", poll=0.5)
 

@@ -260,8 +260,8 @@ def wrong_input_names_its_cause(fleet):
     fleet.run("context", "remove", "mailed")
     fleet.run("--context", "mailed", "status", code=1, says="there is no context")
     fleet.operate("cert", "revoke", "guest.bundle", code=1, says="not a file")
-    fleet.operate("node", "drain", code=2, says="name it with --address")
-    fleet.operate("node", "restart", code=2, says="name it with --address")
+    fleet.operate("node", "drain", code=2, says="name it with --node")
+    fleet.operate("node", "restart", code=2, says="name it with --node")
 
 
 def a_context_is_current_only_after_context_use(fleet):

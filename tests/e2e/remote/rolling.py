@@ -82,7 +82,7 @@ def mistakes_stop_the_run_before_any_drain(fleet):
     last.options.environment["HOLDFAST_SUPERVISED"] = ""
     last.start()
     fleet.wait_healthy()
-    fleet.operate(*upgrade_command(fleet), "--all", code=1, says="node 3: no supervisor")
+    fleet.operate(*upgrade_command(fleet), "--all", code=1, says="node 3 (node3.test): no supervisor")
     last.kill()
     last.options.environment["HOLDFAST_SUPERVISED"] = "1"
     last.start()
