@@ -45,7 +45,7 @@ export class Cluster {
   /** Submits a message of nodemailer to node 1, by default as a trusted client. A refusal has no id. */
   async send(message, transport = {}) {
     const server = {
-      host: "127.0.0.1",
+      host: this.nodes[0].host ?? "127.0.0.1",
       port: this.nodes[0].smtpPort,
       ignoreTLS: true,
       ...transport,

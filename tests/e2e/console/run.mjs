@@ -6,6 +6,9 @@
 //   views          routes, or functions that open a view. They and the sidebar's pages are audited.
 //   afterKill      stories for after kill -9 of the node that has served the console until then.
 //   withoutQuorum  stories for after kill -9 of a second node. They need --lose-quorum.
+//
+// For first_visit.py it runs a file of visits/ before any account exists, and then the stories and
+// dialogs of those `files` that need no sample data.
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { json } from "node:stream/consumers";
@@ -19,7 +22,7 @@ const COLOUR_RULES = ["color-contrast", "link-in-text-block"];
 
 const settings = await json(process.stdin);
 const cluster = new Cluster(settings);
-const browser = await launch(settings.chromium);
+const browser = await launch(settings);
 const user = await User.create(browser, settings, {
   deviceScaleFactor: settings.screenshot ? 1.5 : 1,
 });
@@ -93,22 +96,43 @@ async function kill(node) {
   );
 }
 
+const files = [];
+for (const file of settings.files ?? readdirSync(new URL("stories", import.meta.url)).sort()) {
+  files.push([file.replace(".mjs", ""), await import(`./stories/${file}`)]);
+}
+const casesOf = (kind) =>
+  files.flatMap(([file, exported]) =>
+    Object.entries(exported[kind] ?? {}).map(([title, body]) => [`${file}: ${title}`, body]),
+  );
+
+async function logIn() {
+  await user.logIn("olivia", await cluster.addAccount("olivia", "operator"));
+  await user.sidebar.waitFor();
+}
+
+async function runStories() {
+  await logIn();
+  for (const [name, story] of casesOf("stories")) await runCase(name, () => tell(story));
+  for (const [name, story] of casesOf("dialogs")) await runCase(name, () => tell(story), Infinity);
+}
+
+async function runVisit() {
+  const { dialogs } = await import(`./visits/${settings.visit}.mjs`);
+  for (const [title, story] of Object.entries(dialogs)) {
+    const visit = (visitor) => story({ user: visitor, page: visitor.page, cluster });
+    await runCase(`${settings.visit}: ${title}`, () => user.another().then(visit), Infinity);
+  }
+  if (files.length > 0) await runStories();
+}
+
 async function runAll() {
+  await runStories();
+  await page.goto(settings.url);
+  await user.sidebar.waitFor();
   const routes = await user.sidebar
     .locator("li a")
     .evaluateAll((links) => links.map(({ hash }) => hash.slice(2)));
-  const files = [["sidebar", { views: routes }]];
-  for (const file of readdirSync(new URL("stories", import.meta.url)).sort()) {
-    files.push([file.replace(".mjs", ""), await import(`./stories/${file}`)]);
-  }
-  const casesOf = (kind) =>
-    files.flatMap(([file, exported]) =>
-      Object.entries(exported[kind] ?? {}).map(([title, body]) => [`${file}: ${title}`, body]),
-    );
-
-  for (const [name, story] of casesOf("stories")) await runCase(name, () => tell(story));
-  for (const [name, story] of casesOf("dialogs")) await runCase(name, () => tell(story), Infinity);
-  await page.goto(settings.url);
+  files.unshift(["sidebar", { views: [...routes, "doctor", "actions", "audit"] }]);
   for (const [number, view] of casesOf("views")) {
     const name = `view of ${number} ${view.name ?? `#/${view}`}`;
     await runCase(name, () => auditView(name, view));
@@ -120,19 +144,18 @@ async function runAll() {
     await kill(cluster.nodes[1]);
     for (const [name, story] of casesOf("withoutQuorum")) await runCase(name, () => tell(story));
   }
-  console.log(`${counts.passed} passed, ${counts.failed} failed`);
-  process.exitCode = counts.failed || !counts.passed ? 1 : 0;
 }
 
 try {
-  await user.logIn("olivia", await cluster.addAccount("olivia", "operator"));
-  await user.sidebar.waitFor();
   if (settings.screenshot) {
+    await logIn();
     await user.sees("strict.example");
     await user.settle();
     await page.screenshot({ path: settings.screenshot });
   } else {
-    await runAll();
+    await (settings.visit ? runVisit() : runAll());
+    console.log(`${counts.passed} passed, ${counts.failed} failed`);
+    process.exitCode = counts.failed || !counts.passed ? 1 : 0;
   }
 } finally {
   await browser.close();

@@ -10,13 +10,13 @@ const TABS_MAX = 80;
 export const DESKTOP = { width: 1366, height: 768 };
 export const PHONE = { width: 375, height: 740 };
 
-/** The browser resolves no names, so it stays on this machine. */
-export function launch(executablePath) {
+/** The browser resolves only the names in a test's own `domain`, so it stays on this machine. */
+export function launch({ chromium: executablePath, domain = "localhost" }) {
   const args = [
     "--disable-gpu",
     "--disable-quic",
     "--no-proxy-server",
-    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1",
+    `--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1, EXCLUDE *.${domain}`,
   ];
   return require("playwright-core").chromium.launch({ executablePath, args });
 }
@@ -33,6 +33,7 @@ export class User {
     const context = await browser.newContext({
       viewport: DESKTOP,
       timezoneId: "Europe/Berlin",
+      ignoreHTTPSErrors: Boolean(settings.authority),
       ...options,
     });
     context.setDefaultTimeout(settings.patience * 1000);
@@ -119,10 +120,14 @@ export class User {
   }
 
   /** Returns when the previous page is gone: it may have the same rows and buttons. */
-  async go(title) {
+  async go(title, tab) {
     await this.click(title, this.sidebar);
     const current = this.page.locator('nav li > a[aria-current="page"]', { hasText: title });
     await current.waitFor({ state: "attached" });
+    if (!tab) return;
+    const tabs = this.page.getByRole("navigation", { name: "Views" });
+    await this.click(tab, tabs);
+    await tabs.locator("[aria-current]", { hasText: tab }).waitFor();
   }
 
   async fill(label, text) {

@@ -101,12 +101,12 @@ export const dialogs = {
       "administrators",
       "doctor",
       "new-mailing",
-      "policy?tab=secrets",
+      "settings?tab=secrets",
       "senders?tab=keys",
     ];
     const links = (selector) =>
       hugo.page.locator(selector).evaluateAll((all) => all.map(({ hash }) => hash.slice(2)));
-    for (const route of await links(".sidebar li a")) {
+    for (const route of [...(await links(".sidebar li a")), "actions"]) {
       await hugo.open(route);
       await hugo.settle();
       await hugo.picture(`help desk ${route}`);

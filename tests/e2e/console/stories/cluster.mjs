@@ -14,7 +14,7 @@ export const stories = {
     await user.click("Show groups");
     await user.click("Transfer", user.row("Queue 12"));
     await user.click("Transfer");
-    await user.sees(/Node \d leads group 12/);
+    await user.sees(/relay\d\.fernway\.example leads group 12/);
   },
 };
 
@@ -23,6 +23,7 @@ export const dialogs = {
     const state = async () => (await nodesOf(cluster))[0].state;
     await user.open("cluster?node=1");
     await user.click("Drain");
+    await user.sees("Drain relay1.fernway.example");
     await user.sees("Fault tolerance stays at 1.");
     await user.fill("Reason", "new disk");
     await user.picture("drain");
@@ -33,7 +34,7 @@ export const dialogs = {
     await cluster.cli("node", "drain", "--node", "2");
     await user.open("cluster?node=3");
     await user.click("Restart");
-    await user.sees("Node 1 is drained.", user.scope);
+    await user.sees("Node 1 (relay1.fernway.example) is drained.", user.scope);
     assert.ok(await user.control("Restart").isDisabled());
     await user.picture("restart refused");
     await user.click("Cancel");
@@ -56,7 +57,7 @@ export const dialogs = {
     await user.sees("Fault tolerance falls from 1 to 0.");
     await user.picture("restart");
     await user.confirm();
-    await user.sees("Node 3 is restarting.");
+    await user.sees("relay3.fernway.example is restarting.");
     await cluster.until(
       async () => (await nodesOf(cluster))[2].started !== started,
       "it has started",

@@ -65,7 +65,7 @@ const DIALOGS = [
     },
   ],
   [
-    "policy?tab=secrets",
+    "settings?tab=secrets",
     "Set secret",
     { Name: "errors", Value: "x" },
     {

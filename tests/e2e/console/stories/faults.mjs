@@ -40,7 +40,7 @@ export const stories = {
   },
 
   async "a failed export says so"({ user, page }) {
-    await user.go("Audit log");
+    await user.go("Administrators", "Audit log");
     await user.settle();
     await page.route("**/AuditList", (route) => route.abort());
     await user.click("Export CSV");
@@ -68,7 +68,7 @@ export const stories = {
     await page.waitForEvent("requestfailed", (request) => request.url().endsWith("ListMailings"));
     await user.sees(/Last updated .* ago/);
     assert.equal(
-      await user.control("Open node 1").getAttribute("href"),
+      await user.control("Open relay1.fernway.example").getAttribute("href"),
       `${cluster.nodes[0].url}#/mailings`,
     );
     await user.row("Spring catalogue").waitFor();

@@ -73,7 +73,7 @@ export const stories = {
     await user.search("pual");
     await openRow(user, "Rejected");
     await user.sees(reply, panel(user));
-    await user.sees("node 2", panel(user));
+    await user.sees("relay2.fernway.example", panel(user));
     await user.sees("Check the spelling", panel(user));
   },
 
@@ -343,6 +343,6 @@ export const afterKill = {
   async "a search names the dead node"({ user }) {
     await user.search("jnae@lawfirm.example status:rejected");
     await user.row("Rejected").waitFor();
-    await user.sees("the rejections of node 3 are missing");
+    await user.sees("the rejections of node 3 (relay3.fernway.example) are missing");
   },
 };

@@ -6,10 +6,10 @@ const concern = (page, hasText) => page.locator(".concerns > li").filter({ hasTe
 export const stories = {
   async "the first screen has all nodes, and a chart leads to its mail"({ user, page }) {
     await page.locator(".u-over").waitFor();
-    await user.row("Node 3").waitFor();
+    await user.row("relay3.fernway.example").waitFor();
     await user.settle();
     const chart = await page.locator(".u-over").boundingBox();
-    const last = await user.row("Node 3").boundingBox();
+    const last = await user.row("relay3.fernway.example").boundingBox();
     assert.ok(last.y + last.height <= page.viewportSize().height, `node 3 is at ${last.y}`);
     await page.mouse.move(chart.x + chart.width * 0.75, chart.y + 50);
     await page.mouse.down();
@@ -67,7 +67,7 @@ export const stories = {
   },
 
   async "doctor names a missing record"({ user }) {
-    await user.go("Doctor");
+    await user.go("Cluster", "Doctor");
     await user.click("Run checks");
     await user.sees(/^_dmarc\.fernway-outlet\.example$/);
   },
@@ -77,6 +77,7 @@ export const views = ["statistics?by=destination"];
 
 export const afterKill = {
   async "a dead node leads to its groups"({ user, page }) {
+    await user.sees(/^relay3\.fernway\.example$/, concern(page, "no heartbeat"));
     await user.click("Show node", concern(page, "no heartbeat"));
     await user.sees("2 of 3");
     await user.click("Show groups");

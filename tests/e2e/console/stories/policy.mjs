@@ -16,7 +16,7 @@ async function addLimit(cluster, domain) {
 export const stories = {
   async "roll back the policy"({ user, cluster }) {
     const before = await addLimit(cluster, "mistake.example");
-    await user.go("Policy and secrets");
+    await user.go("Settings");
     await user.click("History");
     await user.click(`Version ${before.version.version}`);
     await user.click("Roll back to this version");
@@ -31,7 +31,7 @@ export const stories = {
   },
 
   async "edit the policy while somebody else changes it"({ user, page, cluster }) {
-    await user.go("Policy and secrets");
+    await user.open("settings?tab=text");
     await page.getByLabel("Policy text").press("Control+End");
     await page.keyboard.insertText('\ndestinations { destination: "mine.example" connections_m');
     await page.locator(".cm-lintRange-error").waitFor();
@@ -64,7 +64,7 @@ export const stories = {
   },
 
   async "set a secret, which is never shown"({ user, page }) {
-    await user.go("Policy and secrets");
+    await user.go("Settings");
     await user.click("Secrets");
     await user.click("Set secret");
     await user.fill("Name", "ses-eu");
@@ -90,4 +90,5 @@ export const dialogs = {
   },
 };
 
-export const views = ["policy?tab=history&version=2", "policy?tab=secrets"];
+// By the links of 0.5.0.
+export const views = ["policy", "policy?tab=history&version=2", "policy?tab=secrets"];

@@ -106,7 +106,7 @@ export const stories = {
   },
 
   async "undo an automatic action"({ user, cluster }) {
-    await user.go("Automatic actions");
+    await user.go("Cluster", "Automatic actions");
     await user.click("Resume", user.row("strict.example"));
     await user.fill("Reason", "we are delisted");
     await user.click("Resume");
@@ -122,7 +122,7 @@ export const stories = {
     );
     await user.click("Test route");
     await user.click("Test");
-    await user.sees("connected; no recipient was tried");
+    await user.sees("no recipient was tried");
     await user.click("Done");
     await user.click("Follow SMTP");
     await user.click("Follow");

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 
 export const withoutQuorum = {
   async "every page loads, and names the cause once"({ user, page }) {
-    for (const title of await user.sidebar.locator("li a").allInnerTexts()) {
+    for (const title of await user.sidebar.locator("li a:visible").allInnerTexts()) {
       await user.control(title, user.sidebar).click();
       await user.settle();
       await page.getByRole("alert").getByText("No quorum since").waitFor();
@@ -15,7 +15,7 @@ export const withoutQuorum = {
     await other.open(`login/${(await cluster.json("console")).link.token}`);
     await other.go("Queue");
     await other.row("slowmail.example").waitFor();
-    await other.go("Audit log");
+    await other.go("Administrators", "Audit log");
     await other.row("admin add").waitFor();
     await other.sees("Control group: it has no known leader");
   },

@@ -1,5 +1,7 @@
 // Suppressions, mailings and webhooks.
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 
 const isSuppressed = async (cluster, address) =>
   (await cluster.cli("suppression", "list")).includes(address);
@@ -187,6 +189,31 @@ export const dialogs = {
 };
 
 export const views = [
+  async function throttledMailing(user, cluster) {
+    const limit = 'destinations { destination: "slow.example" message_rate: "100/1d" }';
+    const policy = (await cluster.json("policy", "show")).policy_text;
+    await cluster.cli("policy", "apply", "-", { input: `${policy}\n${limit}` });
+    await cluster.catchUp();
+    const people = Array.from({ length: 60 }, (_, number) => `p${number}@slow.example`);
+    const text = `${tmpdir()}/mailing.txt`;
+    writeFileSync(text, "Hello");
+    const options =
+      "--subject Slow --from news@fernway.example --user marketing --stream news --no-wait";
+    const { mailing } = await cluster.json(
+      "mailing",
+      "send",
+      "--list",
+      "-",
+      "--text",
+      text,
+      ...options.split(" "),
+      { input: ["email", ...people].join("\n") },
+    );
+    await user.open(`mailings?id=${mailing.id}`);
+    const limited = await user.control("Destination's rate limit").getAttribute("href");
+    assert.equal(limited, "#/settings?destination=slow.example");
+    await user.sees(/^in 1\d h/);
+  },
   async function mailing(user) {
     await user.go("Mailings");
     await user.click("Winter sale");

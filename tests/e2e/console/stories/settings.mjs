@@ -46,6 +46,12 @@ export const dialogs = {
     const closed = await listen();
     await closed.close();
     const before = await policyText(cluster);
+    const secrets = async () => {
+      await cluster.catchUp();
+      return (await cluster.json("secret", "list")).secrets.filter(({ name }) =>
+        name.startsWith(host),
+      );
+    };
 
     await user.go("Settings");
     await user.click("Add route");
@@ -54,21 +60,42 @@ export const dialogs = {
     await user.fill("Host", `${host}:${closed.port}`);
     await field(scope, "SMTP AUTH").check();
     await user.fill("User", "fernway");
-    await field(scope, "Password secret").selectOption({ label: "New secret…" });
-    await user.fill("Name of the secret", "provider");
-    await user.fill("Value", cluster.smtpPassword);
+    await user.fill("Password", cluster.smtpPassword);
     await field(scope, "Fallback").check();
     const fallback = group(scope, "Fallback settings");
     await field(fallback, "Host").fill("not a host");
     await isRefusedAt(user, field(fallback, "Host"), "is not a valid host");
+    assert.deepEqual(await secrets(), [], "a refused form has stored a password");
     await field(fallback, "Host").fill(host);
     await field(fallback, "Port").fill(port);
     await field(fallback, "SMTP AUTH").check();
     await field(fallback, "User").fill("fernway");
-    await field(fallback, "Password secret").selectOption("provider");
+    await field(fallback, "Password").fill("mistyped");
     await user.audit();
     await user.picture("a route with a fallback");
-    await apply(user, cluster, /^\+.*fallback/);
+    await user.click("Review changes");
+    await user.sees(/^\+.*fallback/);
+    await user.click("Cancel");
+    await cluster.until(async () => (await secrets()).length === 0, "the passwords are removed");
+    await user.click("Review changes");
+    await user.click("Apply");
+    await user.sees(/^Failed: fallback: .*535/);
+    await user.click("Done");
+
+    await user.click("Edit", user.row("scans.example"));
+    await field(fallback, "Password").fill(cluster.smtpPassword);
+    await user.picture("a stored password");
+    await user.click("Review changes");
+    await user.sees(/This affects: .*scans\.example/);
+    await user.confirm();
+    await user.click("Done");
+    assert.equal((await secrets()).length, 2);
+    await user.picture("routes");
+    await user.click("Test", user.row("scans.example"));
+    await user.sees(/^fallback: .*fernway/);
+    assert.doesNotMatch(await scope.innerText(), /Failed: fallback/);
+    await user.picture("a route test");
+    await user.click("Close dialog");
 
     await user.click("Rules");
     await user.click("Add rule");
@@ -133,7 +160,7 @@ export const dialogs = {
     const before = await policyText(cluster);
     await changePolicy(cluster, (text) => text.replace(/^trusted_networks.*\n/gm, ""));
     await user.open("settings?tab=networks");
-    await user.sees("The defaults apply");
+    await user.sees("127.0.0.0/8, ::1 (default)");
     await user.click("Edit Trusted networks");
     const networks = field(user.scope, "Trusted networks");
     const initial = await networks.inputValue();
@@ -144,44 +171,11 @@ export const dialogs = {
     assert.match(await policyText(cluster), /"127\.0\.0\.0\/8"\n.*"::1"\n.*"10\.1\.0\.0\/16"/);
     await changePolicy(cluster, () => before);
   },
-
-  async "open a port"({ user, page, cluster }) {
-    const taken = await listen();
-    await user.open("settings?tab=ports");
-    await user.click("Edit", page.locator(".card", { hasText: "relay2" }));
-    await user.click("Add listener");
-    const address = field(group(user.scope, "listener 2"), "Address");
-    await address.fill("587");
-    await isRefusedAt(user, address, "an IP address and a port");
-    await address.fill(`127.0.0.1:${taken.port}`);
-    await user.click("Review changes");
-    await user.sees(/relay2.*in use/i, user.scope.getByRole("alert"));
-    await taken.close();
-    await user.click("Review changes");
-    await user.sees(RegExp(`^\\+.*:${taken.port}`));
-    await user.click("Apply and restart");
-    await user.sees("Changed the ports of 1 node");
-    for (const port of [taken.port, cluster.nodes[1].smtpPort]) {
-      assert.ok((await cluster.send({ to: "ann@ports.example" }, { port })).id);
-    }
-  },
-
-  async "change the ports of all nodes, one at a time"({ user, page, cluster }) {
-    await user.open("settings?tab=ports");
-    await user.click("Edit all nodes");
-    await user.fill("Ready address", "127.0.0.1:0");
-    await user.click("Review changes");
-    await user.click("Apply and restart");
-    for (const done of [1, 2]) await user.sees(`${done} of 3 nodes are changed`);
-    await user.sees("Changed the ports of 3 nodes");
-    await page.getByText("Ready address").nth(2).waitFor();
-    for (const { smtpPort: port } of cluster.nodes) {
-      assert.ok((await cluster.send({ to: "ann@ports.example" }, { port })).id);
-    }
-  },
 };
 
 export const views = [
+  "settings?tab=limits",
+  "settings?tab=streams",
   "settings?tab=other",
   "settings?tab=ports",
   async function newRule(user) {

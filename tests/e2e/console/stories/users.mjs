@@ -49,7 +49,7 @@ export const stories = {
     await user.sees("Paused kiosk, and held 2 messages.");
     const held = await cluster.cli("queue", "list", "--user", "kiosk", "--state", "held");
     assert.equal(held.match(/^[0-9A-Z]{16} /gm).length, 2);
-    await user.go("Audit log");
+    await user.go("Administrators", "Audit log");
     await user.sees("web:olivia", user.row("phished"));
     await cluster.catchUp();
     assert.equal((await send()).id, undefined);

@@ -3,7 +3,7 @@ import { ConnectError } from "@connectrpc/connect";
 import { Overview, OverviewResponseSchema } from "@proto/overview_pb";
 import { useQuery } from "@tanstack/react-query";
 import { useSession } from "./session";
-import { read } from "./transport";
+import { queryClient, read } from "./transport";
 
 async function readPublicOverview(signal: AbortSignal) {
   const response = await fetch("overview.json", {
@@ -14,13 +14,16 @@ async function readPublicOverview(signal: AbortSignal) {
   return fromJson(OverviewResponseSchema, await response.json(), { ignoreUnknownFields: true });
 }
 
+const overviewQuery = (visitor: boolean) => ({
+  queryKey: ["overview", visitor],
+  queryFn: ({ signal }: { signal: AbortSignal }) =>
+    visitor ? readPublicOverview(signal) : read(Overview.method.look, {}, { signal }),
+});
+
 /** The cluster's overview. Without a session it is /overview.json, which may be `refused`. */
 export function useOverview() {
-  const visitor = !useSession();
   const { data, error, dataUpdatedAt, refetch, isFetched } = useQuery({
-    queryKey: ["overview", visitor],
-    queryFn: ({ signal }) =>
-      visitor ? readPublicOverview(signal) : read(Overview.method.look, {}, { signal }),
+    ...overviewQuery(!useSession()),
     refetchInterval: ({ state }) => (state.data === null ? false : 3000),
     refetchOnMount: false,
     retryOnMount: false,
@@ -32,5 +35,35 @@ export function useOverview() {
     dataUpdatedAt,
     refetch,
     isFetched,
+  };
+}
+
+/** By node ID, without address literals. It follows the frame's overview, and makes no call. */
+export function useHostNames(): Record<string, string> {
+  const { data = {} } = useQuery(
+    {
+      ...overviewQuery(!useSession()),
+      enabled: false,
+      select: (overview) =>
+        Object.fromEntries(
+          (overview?.nodes ?? [])
+            .filter(({ hostname }) => /^[^[]/.test(hostname))
+            .map(({ nodeId, hostname }) => [String(nodeId), hostname]),
+        ),
+    },
+    queryClient,
+  );
+  return data;
+}
+
+/** Names a node by its host name, or as "node 5" if it has none or has left the cluster. */
+export function useNodeName(): (id: number | bigint | string) => string {
+  const names = useHostNames();
+  return (id) => {
+    const name = names[String(id)];
+    if (!name) return `node ${id}`;
+    return Object.values(names).filter((one) => one === name).length > 1
+      ? `node ${id} (${name})`
+      : name;
   };
 }

@@ -17,7 +17,7 @@ const METHODS = new Map<string, DescMethod>([
   ["hosted aliases", Hosted.method.recipientsExport],
   ["hosted recipients", Hosted.method.recipientsExport],
   ["new-mailing", Mailings.method.createMailing],
-  ["policy secrets", Secrets.method.secretList],
+  ["settings secrets", Secrets.method.secretList],
   ["senders keys", ApiKeys.method.apiKeyList],
   ["webhooks", Webhooks.method.webhookList],
 ]);

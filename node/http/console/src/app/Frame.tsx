@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from "react";
-import { errorText, methodOfRoute, useMayCall, useOverview } from "@/api";
+import { errorText, methodOfRoute, useMayCall, useNodeName, useOverview } from "@/api";
 import { Headline } from "@/features/overview/Headline";
 import { href, useRoute, useZone } from "@/lib";
 import { Age, Boundary, Button, Empty, Notice, Page, Restricted } from "@/ui";
@@ -33,12 +33,13 @@ function Content({ path }: { path: string }) {
 function Disconnected() {
   const { data, error, dataUpdatedAt } = useOverview();
   const { page, params } = useRoute();
+  const nameOf = useNodeName();
   if (!error || !data) return null;
   const links = data.nodes
     .filter(({ answers, consoleUrl }) => !answers && /^https?:\/\//.test(consoleUrl))
     .map(({ nodeId, consoleUrl }) => (
       <a key={nodeId} className="button" href={consoleUrl + href(page, params)}>
-        Open node {nodeId}
+        Open {nameOf(nodeId)}
       </a>
     ));
   return (
@@ -73,7 +74,6 @@ export function Frame({ path }: { path: string }) {
       main.current?.focus({ preventScroll: true });
   }, [path]);
 
-  const page = findPage(path);
   return (
     <div className="frame">
       <TopBar menuOpen={menuOpen} onMenu={setMenuOpen}>
@@ -81,7 +81,7 @@ export function Frame({ path }: { path: string }) {
           Skip to content
         </Button>
       </TopBar>
-      <Sidebar current={page?.under ?? path} open={menuOpen} onLeave={() => setMenuOpen(false)} />
+      <Sidebar path={path} open={menuOpen} onLeave={() => setMenuOpen(false)} />
       <main ref={main} tabIndex={-1}>
         <Disconnected />
         {!PAGES_WITH_HEADLINE.includes(path) && <NoQuorum />}

@@ -1,8 +1,9 @@
-import { useMayOpen, useOverview } from "@/api";
+import { useMayOpen, useNodeName, useOverview } from "@/api";
 import icon from "@/icon.svg";
 import { href } from "@/lib";
 import { Text } from "@/ui";
-import { GROUPS } from "./pages";
+import { findPage, GROUPS, type PageEntry } from "./pages";
+import { usePagesInUse } from "./usePagesInUse";
 import { ZoneSwitch } from "./ZoneSwitch";
 
 export function Brand() {
@@ -15,46 +16,67 @@ export function Brand() {
 }
 
 export function Sidebar({
-  current,
+  path: shown,
   open,
   onLeave,
 }: {
-  current: string;
+  path: string;
   open: boolean;
   onLeave: () => void;
 }) {
   const { data } = useOverview();
   const mayOpen = useMayOpen();
+  const nameOf = useNodeName();
+  const inUse = usePagesInUse();
+  const entryOf = (path: string) => {
+    const under = findPage(path)?.under;
+    return under && mayOpen(href(under)) ? under : path;
+  };
+  const current = entryOf(shown);
+  const isOffered = ({ path, icon }: PageEntry) =>
+    icon && entryOf(path) === path && mayOpen(href(path));
+  const isUnused = ({ path, optional }: PageEntry) => optional && !inUse.includes(path);
+  const unused = Object.values(GROUPS).flat().filter(isOffered).filter(isUnused);
+  const list = (pages: PageEntry[]) => (
+    <ul>
+      {pages.map(({ path, title, icon: Icon }) => (
+        <li key={path}>
+          <a
+            href={href(path)}
+            aria-current={path === current ? "page" : undefined}
+            onClick={onLeave}
+          >
+            {Icon && <Icon aria-hidden />}
+            {title}
+          </a>
+        </li>
+      ))}
+    </ul>
+  );
   return (
     <nav className={`sidebar ${open ? "open" : ""}`} aria-label="Main">
       <Brand />
-      {Object.entries(GROUPS).map(([group, pages]) => (
-        <div key={group}>
-          <p className="sidebar-group">{group}</p>
-          <ul>
-            {pages.map(
-              ({ path, title, icon: Icon }) =>
-                Icon &&
-                mayOpen(href(path)) && (
-                  <li key={path}>
-                    <a
-                      href={href(path)}
-                      aria-current={path === current ? "page" : undefined}
-                      onClick={onLeave}
-                    >
-                      <Icon aria-hidden />
-                      {title}
-                    </a>
-                  </li>
-                ),
-            )}
-          </ul>
-        </div>
-      ))}
+      {Object.entries(GROUPS).map(([group, all]) => {
+        const pages = all.filter((page) => isOffered(page) && !isUnused(page));
+        return (
+          pages.length > 0 && (
+            <div key={group}>
+              <p className="sidebar-group">{group}</p>
+              {list(pages)}
+            </div>
+          )
+        );
+      })}
+      {unused.length > 0 && (
+        <details open={unused.some(({ path }) => path === current)}>
+          <summary className="sidebar-group">More features</summary>
+          {list(unused)}
+        </details>
+      )}
       <div className="sidebar-foot">
         {data && (
           <small>
-            <Text clip>{`Node ${data.nodeId} of ${data.name}`}</Text>
+            <Text clip>{`On ${nameOf(data.nodeId)}`}</Text>
           </small>
         )}
         <ZoneSwitch />

@@ -2,7 +2,6 @@ import {
   BadgeCheck,
   Ban,
   ChartLine,
-  FileCog,
   Globe,
   Inbox,
   KeyRound,
@@ -16,20 +15,21 @@ import {
   Server,
   Settings,
   ShieldAlert,
-  Stethoscope,
   Users,
   Webhook,
-  Zap,
 } from "lucide-react";
 import { type ComponentType, lazy } from "react";
 import OverviewPage from "@/pages/overview/OverviewPage";
 
-/** A page has either an icon in the sidebar, or the path of the entry it is `under`. */
-interface PageEntry {
+export interface PageEntry {
   path: string;
   title: string;
+  /** Without one, the page has no entry in the sidebar. */
   icon?: LucideIcon;
+  /** The path of the entry that stands for this page, for the roles that may open that one. */
   under?: string;
+  /** The entry is folded away unless usePagesInUse names it. */
+  optional?: boolean;
   view: ComponentType;
 }
 
@@ -78,6 +78,7 @@ export const GROUPS: Record<string, PageEntry[]> = {
       path: "mailings",
       title: "Mailings",
       icon: Send,
+      optional: true,
       view: lazy(() => import("@/pages/mailings/MailingsPage")),
     },
     {
@@ -90,6 +91,7 @@ export const GROUPS: Record<string, PageEntry[]> = {
       path: "suppressions",
       title: "Suppressions",
       icon: Ban,
+      optional: true,
       view: lazy(() => import("@/pages/suppressions/SuppressionsPage")),
     },
     {
@@ -108,6 +110,7 @@ export const GROUPS: Record<string, PageEntry[]> = {
       path: "webhooks",
       title: "Webhooks",
       icon: Webhook,
+      optional: true,
       view: lazy(() => import("@/pages/webhooks/WebhooksPage")),
     },
   ],
@@ -116,12 +119,14 @@ export const GROUPS: Record<string, PageEntry[]> = {
       path: "hosted",
       title: "Hosted domains",
       icon: Inbox,
+      optional: true,
       view: lazy(() => import("@/pages/hosted/HostedPage")),
     },
     {
       path: "quarantine",
       title: "Quarantine",
       icon: ShieldAlert,
+      optional: true,
       view: lazy(() => import("@/pages/dead-letters/QuarantinePage")),
     },
   ],
@@ -135,13 +140,13 @@ export const GROUPS: Record<string, PageEntry[]> = {
     {
       path: "doctor",
       title: "Doctor",
-      icon: Stethoscope,
+      under: "cluster",
       view: lazy(() => import("@/pages/doctor/DoctorPage")),
     },
     {
       path: "actions",
       title: "Automatic actions",
-      icon: Zap,
+      under: "cluster",
       view: lazy(() => import("@/pages/actions/ActionsPage")),
     },
     {
@@ -149,12 +154,6 @@ export const GROUPS: Record<string, PageEntry[]> = {
       title: "Settings",
       icon: Settings,
       view: lazy(() => import("@/pages/settings/SettingsPage")),
-    },
-    {
-      path: "policy",
-      title: "Policy and secrets",
-      icon: FileCog,
-      view: lazy(() => import("@/pages/policy/PolicyPage")),
     },
     {
       path: "administrators",
@@ -166,6 +165,7 @@ export const GROUPS: Record<string, PageEntry[]> = {
       path: "audit",
       title: "Audit log",
       icon: ScrollText,
+      under: "administrators",
       view: lazy(() => import("@/pages/audit/AuditPage")),
     },
   ],

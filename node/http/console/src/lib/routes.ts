@@ -8,7 +8,11 @@ export interface Route {
 
 export function parseRoute(hash: string): Route {
   const [, page = "", query = ""] = /^#?\/?([^?]*)\??(.*)$/s.exec(hash) ?? [];
-  return { page, params: Object.fromEntries(new URLSearchParams(query)) };
+  const params = Object.fromEntries(new URLSearchParams(query));
+  // Links of 0.5.0.
+  if (page === "policy") return { page: "settings", params: { tab: "text", ...params } };
+  if (page === "settings" && params.tab === "routes") delete params.tab;
+  return { page, params };
 }
 
 /** Empty parameters are left out. */
@@ -43,7 +47,7 @@ export const to = {
   hostedDomain: (domain: string) => href("hosted", { domain }),
   webhook: (name: string) => href("webhooks", { name }),
   node: (node: number | bigint) => href("cluster", { node }),
-  policyVersion: (version: number | bigint) => href("policy", { tab: "history", version }),
+  policyVersion: (version: number | bigint) => href("settings", { tab: "history", version }),
   /** Opens the page's primary Action with this label. */
   dialog: (page: string, dialog: string) => href(page, { dialog }),
   audit: (object?: string) => href("audit", { object }),

@@ -120,6 +120,16 @@ export function FormDialog<const F extends Fields>({
   );
 }
 
+/** Calls `open` if the page was reached by `to.dialog` with this label. */
+export function useDialogLink(label: string | false, open: () => void) {
+  const follow = useEffectEvent(() => {
+    if (parseRoute(location.hash).params.dialog !== label) return;
+    navigate(here({ dialog: undefined }), { replace: true });
+    open();
+  });
+  useEffect(() => follow(), []);
+}
+
 type ActionProps<F extends Fields> = Omit<FormDialogProps<F>, "title" | "submit"> &
   Pick<ButtonProps, "kind" | "icon"> & { label: string; title?: string; submit?: string };
 
@@ -149,13 +159,7 @@ export function Action<const F extends Fields>({
     if (dialog && current.get()?.key === click.key) current.set({ key: click.key, dialog });
   }, [dialog, click]);
 
-  const linkable = useMayCall(form.method) && kind === "primary" && !disabled;
-  const followLink = useEffectEvent(() => {
-    if (!linkable || parseRoute(location.hash).params.dialog !== label) return;
-    navigate(here({ dialog: undefined }), { replace: true });
-    open();
-  });
-  useEffect(() => followLink(), []);
+  useDialogLink(useMayCall(form.method) && kind === "primary" && !disabled && label, open);
 
   return (
     <Button kind={kind} icon={icon} method={form.method} disabled={disabled} onClick={open}>

@@ -10,11 +10,12 @@ import {
   OutcomeUnknown,
   type Query,
   remedyOf,
+  useHostNames,
   useOverview,
 } from "@/api";
 import { shortTime, to, useZone } from "@/lib";
 import { Button } from "./Button";
-import { asSentence, quotedParts } from "./prose";
+import { asSentence, quotedParts, withHostNames } from "./prose";
 import { StatusIcon, type Tone } from "./Status";
 import { Age, Text } from "./Text";
 import "./notice.css";
@@ -39,9 +40,9 @@ export function Notice({ tone = "info", title, actions, children }: NoticeProps)
   );
 }
 
-/** A text by the node, with its `quoted values` styled. Not for mail or replies, which must stay exact. */
+/** A text by the node, with its `quoted values` styled and its nodes named. Not for mail or replies, which must stay exact. */
 export function Prose({ children }: { children: string }) {
-  return quotedParts(children).map(({ at, text, quoted }) => (
+  return quotedParts(withHostNames(children, useHostNames())).map(({ at, text, quoted }) => (
     <Fragment key={at}>
       {quoted ? (
         <code>

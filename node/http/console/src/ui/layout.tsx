@@ -123,18 +123,20 @@ export function Card({ title, note, actions, className = "", children }: CardPro
   );
 }
 
-/** Links that set the parameter `tab`. The first tab has the key "". */
+/** Links that set the parameter `tab`. The first tab has the key "". A key may also be a route. */
 export function Tabs({ tabs, keep }: { tabs: Record<string, ReactNode>; keep?: Params }) {
   const { page, params } = useRoute();
   const mayOpen = useMayOpen();
-  const usable = Object.entries(tabs).filter(([tab]) => mayOpen(href(page, { tab })));
+  const routeOf = (tab = "") => (tab.startsWith("#") ? tab : href(page, { ...keep, tab }));
+  const usable = Object.entries(tabs).filter(([tab]) => mayOpen(routeOf(tab)));
+  if (usable.length < 2) return null;
   return (
     <nav className="tabs" aria-label="Views">
       {usable.map(([tab, title]) => (
         <a
           key={tab}
-          href={href(page, { ...keep, tab })}
-          aria-current={tab === (params.tab ?? "") ? "page" : undefined}
+          href={routeOf(tab)}
+          aria-current={routeOf(tab) === routeOf(params.tab) ? "page" : undefined}
         >
           {title}
         </a>

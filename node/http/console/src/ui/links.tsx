@@ -1,4 +1,4 @@
-import { useMayOpen } from "@/api";
+import { useMayOpen, useNodeName } from "@/api";
 import { count, to } from "@/lib";
 import { None, Text } from "./Text";
 
@@ -48,7 +48,9 @@ export const MailingLink = ({ id, name }: { id: string; name?: string }) => (
   </TextLink>
 );
 
-export const NodeLink = ({ id }: { id: number | bigint }) => <a href={to.node(id)}>node {id}</a>;
+export const NodeLink = ({ id }: { id: number | bigint }) => (
+  <TextLink href={to.node(id)}>{useNodeName()(id)}</TextLink>
+);
 
 /** Zero is not a link. */
 export function CountLink({ value, href }: { value: number | bigint; href: string }) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { asSentence, quotedParts } from "./prose";
+import { asSentence, quotedParts, withHostNames } from "./prose";
 
 const marked = (text: string) =>
   quotedParts(text)
@@ -18,4 +18,11 @@ test("a sentence does not respell a domain or an address", () => {
   assert.equal(asSentence("a reason is required"), "A reason is required.");
   assert.equal(asSentence("shop.example is not paused"), "shop.example is not paused.");
   assert.equal(asSentence("Stopped."), "Stopped.");
+});
+
+test("a node gets its host name once, and never in a command", () => {
+  const named = (text: string) => withHostNames(text, { 5: "mx.example" });
+  assert.equal(named("Node 5 and node 55; node 5."), "Node 5 (mx.example) and node 55; node 5.");
+  for (const text of ["`node 5`", "drain --node 5", "node 5 is mx.example"])
+    assert.equal(named(text), text);
 });

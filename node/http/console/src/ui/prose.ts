@@ -15,3 +15,14 @@ export function asSentence(text: string): string {
   const capital = text.replace(/^[a-z](?=[a-z]*[,:;]? )/, (letter) => letter.toUpperCase());
   return /[.!?]\s*$/.test(capital) ? capital : `${capital}.`;
 }
+
+/** Adds the host name to the first "node 5", outside commands, unless the text has that name. */
+export function withHostNames(text: string, names: Record<string, string>): string {
+  const named = new Set<string>();
+  return text.replace(/`[^`]*`|(?<![\w-])node (\d+)(?![\w']|\.\d)/gi, (found, id = "") => {
+    const name = names[id];
+    if (!name || named.has(id) || text.includes(name)) return found;
+    named.add(id);
+    return `${found} (${name})`;
+  });
+}

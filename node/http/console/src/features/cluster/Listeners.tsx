@@ -1,6 +1,6 @@
 import { Admin } from "@proto/admin_pb";
 import type { ReactNode } from "react";
-import { useRead } from "@/api";
+import { useNodeName, useRead } from "@/api";
 import { href } from "@/lib";
 import { Loaded, Notice } from "@/ui";
 import { type Endpoint, endpointsOf } from "./endpoints";
@@ -12,6 +12,7 @@ interface Props {
 
 /** Loads the cluster's listeners for a use, and says what keeps clients from reaching them. */
 export function Listeners({ use, children }: Props) {
+  const nameOf = useNodeName();
   // In a new tab, because the dialog may hold a password that is shown only once.
   const setUp = (
     <a className="button" target="_blank" rel="noopener" href={href("settings", { tab: "ports" })}>
@@ -38,7 +39,9 @@ export function Listeners({ use, children }: Props) {
               </Notice>
             )}
             {unheard.length > 0 && (
-              <Notice>Not listed, because it is unreachable: node {unheard.join(", ")}.</Notice>
+              <Notice>
+                Not listed, because it is unreachable: {unheard.map(nameOf).join(", ")}.
+              </Notice>
             )}
           </>
         );

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { endpointsOf } from "./endpoints";
+import { endpointsOf, sharedEndpoints } from "./endpoints";
 
 const on = (ip: string, port: number, submission = true) => ({
   ip,
@@ -31,4 +31,12 @@ test("each reachable port of a role is named once", () => {
 test("port 25 and loopback are named if there is nothing better", () => {
   assert.deepEqual(ports("submission", on("::", 25), on("127.0.0.1", 587)), [25]);
   assert.deepEqual(ports("submission", on("127.0.0.1", 587)), [587]);
+});
+
+test("a shared name has only the ports of all nodes", () => {
+  const at = (hostname: string, port: number) => ({ ...on("::", port), hostname });
+  assert.deepEqual(sharedEndpoints([at("a", 587), at("a", 465), at("b", 587)], "all"), [
+    at("all", 587),
+  ]);
+  assert.deepEqual(sharedEndpoints([at("a", 587), at("b", 465)], "all"), []);
 });

@@ -23,3 +23,11 @@ export function endpointsOf(nodes: readonly Member[], role: "submission" | "mx")
   if (role === "submission") prefer(({ port }) => port !== 25);
   return [...new Map(all.map((one) => [`${one.hostname} ${one.port}`, one])).values()];
 }
+
+/** The ports that all these nodes have in common, under a name that leads to all of them. */
+export function sharedEndpoints(all: Endpoint[], hostname: string): Endpoint[] {
+  const hosts = new Set(all.map((one) => one.hostname));
+  const isCommon = ({ port, tls }: Endpoint) =>
+    all.filter((one) => one.port === port && one.tls === tls && !one.local).length === hosts.size;
+  return [...new Map(all.filter(isCommon).map((one) => [one.port, { ...one, hostname }])).values()];
+}

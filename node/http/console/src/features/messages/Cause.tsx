@@ -1,7 +1,7 @@
 import type { MailEvent } from "@proto/history_pb";
 import { ReplyAdvice } from "@/features/destinations/ReplyAdvice";
 import { href, to } from "@/lib";
-import { Facts } from "@/ui";
+import { Facts, Text } from "@/ui";
 import { hostOf, replyOf } from "./outcomes";
 
 /** By MailEvent.bounce_class. */
@@ -33,6 +33,7 @@ function rejectionRemedy({
   code,
   enhanced,
   command,
+  client,
   user,
   recipients: [first = ""],
 }: MailEvent) {
@@ -62,8 +63,10 @@ function rejectionRemedy({
     return (
       <>
         Correct what the reply names. To relay, the client must log in as{" "}
-        <a href={href("senders")}>a user</a>, or the recipient's domain must be{" "}
-        <a href={href("hosted")}>hosted here</a>.
+        <a href={href("senders")}>a user</a>, or its address <Text>{hostOf(client)}</Text> must be
+        under <a href={href("settings", { tab: "networks" })}>Trusted networks</a>. A{" "}
+        <a href={href("settings", { tab: "rules" })}>rule</a> can refuse mail, but does not permit
+        relaying. Other clients can send only to <a href={href("hosted")}>hosted domains</a>.
       </>
     );
   }

@@ -1,6 +1,6 @@
 import type { TracedMessage } from "@proto/history_pb";
 import type { ReactNode } from "react";
-import { bytes, to } from "@/lib";
+import { bytes, href, to } from "@/lib";
 import {
   AddressLink,
   Facts,
@@ -37,6 +37,7 @@ export function MessageFacts({ message }: { message: TracedMessage }) {
           Sender: (first.sender || message.recipients.length > 0) && (
             <AddressLink from address={first.sender} />
           ),
+          "Original sender": first.originalSender,
           From: first.fromAddress !== first.sender && searchLink("from", first.fromAddress),
           To: rejected && list(message.recipients.map(({ address }) => searchLink("to", address))),
           [first.type === "rejected" ? "Command" : "Mechanism"]: first.command,
@@ -46,6 +47,14 @@ export function MessageFacts({ message }: { message: TracedMessage }) {
           Client: searchLink("client", hostOf(first.client)),
           EHLO: first.ehlo,
           Node: first.nodeId > 0 && <NodeLink id={first.nodeId} />,
+          Rules: list(
+            first.rules.map((name) => (
+              <TextLink key={name} href={href("settings", { tab: "rules" })}>
+                {name}
+              </TextLink>
+            )),
+          ),
+          "Archive copies": first.archiveCopies.join(", "),
           SPF: first.senderSpf,
           Filters: first.verdict,
           Stream: searchLink("stream", first.stream),

@@ -5,6 +5,7 @@ import type {
   TracedRedelivery,
 } from "@proto/history_pb";
 import { useState } from "react";
+import { useNodeName } from "@/api";
 import { here, label, plural, to } from "@/lib";
 import { AddressLink, Badge, Button, StatusIcon, Text, Time } from "@/ui";
 import { AddressSuppressions } from "./AddressSuppressions";
@@ -24,10 +25,10 @@ import {
 
 const RECIPIENTS_AT_ONCE = 10;
 
-function circumstances(event: MailEvent): string {
+function circumstances(event: MailEvent, node: string): string {
   return [
     event.client && `from ${event.clientName || hostOf(event.client)}`,
-    event.nodeId && `node ${event.nodeId}`,
+    event.nodeId && `on ${node}`,
     event.remote,
     event.actor && `by ${event.actor}`,
     (event.tls || event.clientTls).replace(/ .*/, "").replace("TLSv", "TLS "),
@@ -41,6 +42,7 @@ function circumstances(event: MailEvent): string {
 }
 
 function StepItem({ event, earlier }: Step) {
+  const nameOf = useNodeName();
   return (
     <li>
       <StatusIcon tone={outcomeTone(event.type)} />
@@ -60,7 +62,7 @@ function StepItem({ event, earlier }: Step) {
           </p>
         )}
         <small>
-          <Text>{circumstances(event)}</Text>
+          <Text>{circumstances(event, nameOf(event.nodeId))}</Text>
         </small>
         {earlier.length > 0 && (
           <details>
@@ -104,7 +106,7 @@ function RecipientTimeline({
   message: TracedMessage;
   recipient: TracedRecipient;
 }) {
-  const { address, original, outcome } = recipient;
+  const { address, original, redirectedFrom, outcome } = recipient;
   const events = eventsOf(message, address);
   const failure =
     ["bounced", "deferred", "expired"].includes(stateOf(recipient)) &&
@@ -115,7 +117,7 @@ function RecipientTimeline({
         <h3>
           <AddressLink address={address} />
         </h3>
-        {original && (
+        {original && !redirectedFrom.includes(original) && (
           <span className="soft">
             sent to <AddressLink address={original} />
           </span>
@@ -124,6 +126,11 @@ function RecipientTimeline({
           <Badge tone={outcomeTone(stateOf(recipient))}>{label(stateOf(recipient))}</Badge>
         </span>
       </div>
+      {redirectedFrom.length > 0 && (
+        <p className="soft">
+          <Text>{`A rule redirected it from ${redirectedFrom.join(", ")}.`}</Text>
+        </p>
+      )}
       <ol className="message-timeline">
         {foldDeferrals(events).map((step) => (
           <StepItem key={(step.earlier[0] ?? step.event).id} {...step} />

@@ -1,6 +1,6 @@
 import { type Concern, ConcernTarget_Kind as Kind, Mood } from "@proto/overview_pb";
 import { useState } from "react";
-import { useMayOpen, useOverview } from "@/api";
+import { useMayOpen, useNodeName, useOverview } from "@/api";
 import { RemedyButton } from "@/features/actions/RemedyButton";
 import { QueueButton } from "@/features/queue/QueueButton";
 import { count, shortTime } from "@/lib";
@@ -21,9 +21,11 @@ function QuickAction({ concern }: { concern: Concern }) {
   return <RemedyButton remedy={remedy} subject={subject} only="dialog" />;
 }
 
-/** People know a primary by its domains. */
+/** People know a primary by its domains, and a node by its host name. */
 function useSubject({ subject, target }: Concern): string {
   const primaries = useOverview().data?.hosted?.primaries;
+  const nameOf = useNodeName();
+  if (target?.kind === Kind.NODE && subject === `node ${target.name}`) return nameOf(target.name);
   const found = primaries?.find(({ primary }) => primary === target?.name);
   if (target?.kind !== Kind.PRIMARY || !found?.firstDomain) return subject;
   return found.firstDomain + (found.domains > 1 ? ` and ${count(found.domains - 1)} more` : "");

@@ -1,6 +1,6 @@
 import type { OverviewResponse } from "@proto/overview_pb";
 import { fullTime } from "@/lib";
-import { Notice, Text, toneOf } from "@/ui";
+import { Notice, Prose, toneOf } from "@/ui";
 
 export function Headline({
   overview: { headline, mood, queueAsOf },
@@ -8,7 +8,7 @@ export function Headline({
   overview: OverviewResponse;
 }) {
   return (
-    <Notice tone={toneOf(mood)} title={<Text>{headline}</Text>}>
+    <Notice tone={toneOf(mood)} title={<Prose>{headline}</Prose>}>
       {queueAsOf && ` The queue figures are from ${fullTime(queueAsOf).slice(11, 16)}.`}
     </Notice>
   );

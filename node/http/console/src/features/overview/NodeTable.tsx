@@ -1,6 +1,6 @@
 import type { NodeLook } from "@proto/overview_pb";
 import { bytes, to } from "@/lib";
-import { Badge, Meter, None, Status, Table, Text, TextLink, toneOf } from "@/ui";
+import { Badge, Meter, NodeLink, None, Status, Table, Text, toneOf } from "@/ui";
 import "./overview.css";
 
 function Load({ node: { loadPermille, loadPart } }: { node: NodeLook }) {
@@ -30,14 +30,14 @@ export function NodeTable({ nodes, selected }: { nodes: NodeLook[]; selected?: s
       columns={[
         {
           title: "Node",
-          cell: ({ nodeId }) => <TextLink href={to.node(nodeId)}>{`Node ${nodeId}`}</TextLink>,
+          cell: ({ nodeId }) => <NodeLink id={nodeId} />,
         },
         {
-          title: "Host name",
+          title: "ID",
           optional: true,
-          cell: ({ hostname, answers }) => (
+          cell: ({ nodeId, answers }) => (
             <>
-              <Text clip>{hostname}</Text> {answers && <Badge>This node</Badge>}
+              {nodeId} {answers && <Badge>This node</Badge>}
             </>
           ),
         },

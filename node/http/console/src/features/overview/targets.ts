@@ -21,7 +21,7 @@ export function viewOfConcern({ target, check }: Concern): [label: string, route
     [Kind.PRIMARY]: ["Show domains", href("hosted", name ? { primary: name } : { down: 1 })],
     [Kind.SENDING_DOMAIN]: ["Fix DNS", to.sendingDomain(name)],
     [Kind.USER]: ["Show user", to.sender(name)],
-    [Kind.SECRET]: ["Show secrets", href("policy", { tab: "secrets" })],
+    [Kind.SECRET]: ["Show secrets", href("settings", { tab: "secrets" })],
     [Kind.STREAM]: ["Show streams", href("settings", { tab: "streams" })],
     [Kind.CERTIFICATE]: doctor,
   };

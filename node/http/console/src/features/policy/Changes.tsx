@@ -1,6 +1,7 @@
 import "./policy.css";
 import { Code } from "@connectrpc/connect";
 import { Admin, type PolicyProblem } from "@proto/admin_pb";
+import type { ReactNode } from "react";
 import { change, hasCode, isRefusal, useRead } from "@/api";
 import { holdfast, visible } from "@/lib";
 import { Advised, FormDialog, Loaded, Notice, REASON, type Tone } from "@/ui";
@@ -38,7 +39,7 @@ export function Problems({
   );
 }
 
-export function Diff({ diff }: { diff: string }) {
+function Diff({ diff }: { diff: string }) {
   if (!diff) return <p className="soft">No setting differs.</p>;
   const lines = [...diff.matchAll(/^(?!--- |\+\+\+ ).+/gm)];
   return (
@@ -72,9 +73,11 @@ interface ApplyProps {
   /** After an unknown outcome, the stage stays "sent". */
   onStage?: (stage: "sent" | "applied" | "refused") => void;
   onClose?: () => void;
+  /** Shown once the policy is in force. */
+  after?: ReactNode;
 }
 
-export function ApplyDialog({ text, base, earlier, onStage, onClose }: ApplyProps) {
+export function ApplyDialog({ text, base, earlier, onStage, onClose, after }: ApplyProps) {
   // An empty text would select `to_version`.
   const compared = earlier ? { toVersion: earlier } : { policyText: text || "\n" };
   const review = useRead(policyDiff, { fromVersion: base, ...compared }, { every: false });
@@ -101,11 +104,13 @@ export function ApplyDialog({ text, base, earlier, onStage, onClose }: ApplyProp
     if (applied.unchanged) throw new Error("No setting differs, so no version was created.");
     onStage?.("applied");
     const done = `Version ${applied.version} is in force.`;
-    if (applied.warnings.length <= (review.data?.warnings.length ?? 0)) return done;
+    const warns = applied.warnings.length > (review.data?.warnings.length ?? 0);
+    if (!warns && !after) return done;
     return (
       <>
         <Notice tone="well">{done}</Notice>
-        <Problems of={applied} />
+        {warns && <Problems of={applied} />}
+        {after}
       </>
     );
   }

@@ -4,8 +4,9 @@ import { useRead } from "@/api";
 import { RemedyButton } from "@/features/actions/RemedyButton";
 import { partsOf } from "@/features/actions/remedy";
 import { OperatorPauses } from "@/features/destinations/pauses";
+import { CLUSTER_TABS } from "@/features/tabs";
 import { href, label, to } from "@/lib";
-import { Age, Badge, Card, type Column, Empty, Loaded, Page, Table, Text, Time } from "@/ui";
+import { Age, Badge, Card, type Column, Empty, Loaded, Page, Table, Tabs, Text, Time } from "@/ui";
 
 function routeOf({ remedy }: AutomaticAction): string {
   const { verb, operand, options } = partsOf(remedy);
@@ -57,6 +58,7 @@ export default function ActionsPage() {
       title="Automatic actions"
       description="What the cluster has paused by itself, and why. A pause with a trial ends when a message gets through."
     >
+      <Tabs tabs={CLUSTER_TABS} />
       <Card title="In force">
         <Loaded query={query}>
           {({ actions }) => (

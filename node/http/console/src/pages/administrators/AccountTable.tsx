@@ -76,7 +76,7 @@ export function AccountTable({ list }: { list: AccountListResponse }) {
       ) : (
         <p className="soft">
           An authenticator app (TOTP) is optional.{" "}
-          <a href={href("policy", { suggest: "console_requires_totp: true" })}>
+          <a href={href("settings", { field: "console_requires_totp" })}>
             Require it in the policy
           </a>
         </p>

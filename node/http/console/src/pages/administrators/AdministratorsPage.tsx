@@ -1,5 +1,6 @@
 import { Accounts } from "@proto/accounts_pb";
 import { useRead } from "@/api";
+import { ADMINISTRATOR_TABS } from "@/features/tabs";
 import { useParams } from "@/lib";
 import { Loaded, Page, Tabs } from "@/ui";
 import { AccountTable } from "./AccountTable";
@@ -10,7 +11,12 @@ import { AddToken, TokenTable } from "./TokenTable";
 export default function AdministratorsPage() {
   const { tab } = useParams();
   const list = useRead(Accounts.method.accountList, {});
-  const add = tab === "tokens" ? <AddToken accounts={list.data?.accounts ?? []} /> : <AddAccount />;
+  const add =
+    tab === "tokens" ? (
+      <AddToken accounts={list.data?.accounts ?? []} />
+    ) : (
+      list.data && <AddAccount accounts={list.data.accounts} />
+    );
   const accounts = (
     <Loaded query={list}>
       {(data) =>
@@ -24,9 +30,7 @@ export default function AdministratorsPage() {
       description="Who may use this console and the admin API."
       actions={tab === "revoked" ? <RevokeCertificate /> : add}
     >
-      <Tabs
-        tabs={{ "": "Accounts", tokens: "Tokens for scripts", revoked: "Revoked certificates" }}
-      />
+      <Tabs tabs={ADMINISTRATOR_TABS} />
       {tab === "revoked" ? <Revoked /> : accounts}
     </Page>
   );

@@ -35,7 +35,9 @@ function Invitation({ name, link }: { name: string; link: ConsoleLink }) {
   );
 }
 
-export function AddAccount() {
+/** The first account should be able to add the others. */
+export function AddAccount({ accounts }: { accounts: Account[] }) {
+  const hasOperator = accounts.some(({ role }) => role === AccessRole.OPERATOR);
   return (
     <Action
       label="Add administrator"
@@ -45,7 +47,7 @@ export function AddAccount() {
       method={accountAdd}
       fields={{
         name: { label: "Name", required: true, maxLength: 64 },
-        role: ROLE,
+        role: { ...ROLE, initial: hasOperator ? "viewer" : "operator" },
         noPassword: { label: "No password: only single sign-on or tokens", type: "checkbox" },
         reason: REASON,
       }}

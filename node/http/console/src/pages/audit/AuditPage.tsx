@@ -1,6 +1,7 @@
 import { Audit, type AuditLine, type AuditListResponse } from "@proto/audit_pb";
 import { ScrollText } from "lucide-react";
 import { allPages, usePages } from "@/api";
+import { ADMINISTRATOR_TABS } from "@/features/tabs";
 import { here, isoTime, navigate, to, useParams } from "@/lib";
 import {
   type Column,
@@ -12,6 +13,7 @@ import {
   SearchBox,
   Segments,
   Table,
+  Tabs,
   Text,
   TextLink,
   Time,
@@ -84,6 +86,7 @@ export default function AuditPage() {
         />
       }
     >
+      <Tabs tabs={ADMINISTRATOR_TABS} />
       <div className="row">
         <SearchBox
           label="Who"

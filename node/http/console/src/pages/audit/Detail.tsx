@@ -14,7 +14,7 @@ const VIEWS = new Map<string, (name: string) => string>([
   ["message", to.message],
   ["pause", () => href("destinations")],
   ["policy", (name) => to.policyVersion(Number(name))],
-  ["secret", () => href("policy", { tab: "secrets" })],
+  ["secret", () => href("settings", { tab: "secrets" })],
   ["suppression", to.suppressions],
   ["user", to.sender],
   ["webhook", to.webhook],

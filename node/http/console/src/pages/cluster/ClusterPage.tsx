@@ -2,8 +2,9 @@ import { Admin, type ClusterStatusResponse, NodeState } from "@proto/admin_pb";
 import { useMayCall, useOverview, useRead } from "@/api";
 import { Headline } from "@/features/overview/Headline";
 import { NodeTable } from "@/features/overview/NodeTable";
+import { CLUSTER_TABS } from "@/features/tabs";
 import { here, navigate, useParams } from "@/lib";
-import { Button, Card, Copyable, Facts, Figure, Loaded, Notice, Page, Status, Text } from "@/ui";
+import { Button, Card, Facts, Figure, Loaded, Notice, Page, Status, Tabs, Text } from "@/ui";
 import { Groups } from "./Groups";
 import { NodePanel } from "./NodePanel";
 import "./cluster.css";
@@ -71,31 +72,26 @@ function Replication({ cluster }: { cluster: ClusterStatusResponse }) {
   );
 }
 
-function Maintenance({ cluster: { nodes, nextNodeId } }: { cluster: ClusterStatusResponse }) {
-  const commands = {
-    ...(nodes.length === 1
-      ? {
-          "Grow to three nodes":
-            "holdfast cluster grow --new-node 2=HOST --new-node 3=HOST --ssh --package FILE",
-        }
-      : {
-          "Add a node": `holdfast cluster join --node ${nextNodeId} --address HOST:PORT`,
-          "Replace a node":
-            "holdfast --context NAME cluster replace --node NODE_ID --new-node HOST --ca DIR --ssh --package FILE",
-          "Remove a node": "holdfast cluster remove --node NODE_ID",
-        }),
-    Upgrade: "holdfast --context NAME cluster upgrade --package FILE",
-    "Back up the settings": "holdfast backup FILE",
-  };
+/** A page cannot link to a file, and the manual has no public address. */
+const MANUAL = "/usr/share/doc/holdfast/docs";
+
+function Maintenance() {
+  const guide = (command: string, page: string) => (
+    <>
+      <code>holdfast {command}</code> <span className="soft">as described in</span>{" "}
+      <Text mono>{page}</Text>
+    </>
+  );
   return (
-    <Card className="cluster-commands" title="Maintenance" note="On the command line">
+    <Card title="Maintenance" note={`On the command line. The manual is in ${MANUAL}.`}>
       <Facts
-        items={Object.fromEntries(
-          Object.entries(commands).map(([task, command]) => [
-            task,
-            <Copyable key={task}>{command}</Copyable>,
-          ]),
-        )}
+        items={{
+          "Add nodes": guide("cluster grow", "guides/cluster.md"),
+          "Replace a node": guide("cluster replace", "runbooks/lost-node.md"),
+          "Remove a node": guide("cluster remove", "guides/cluster.md"),
+          Upgrade: guide("cluster upgrade", "runbooks/upgrade.md"),
+          "Back up the settings": guide("backup", "guides/backup.md"),
+        }}
       />
     </Card>
   );
@@ -121,6 +117,7 @@ export default function ClusterPage() {
       }
       panel={node && data && <NodePanel id={node} cluster={data} />}
     >
+      <Tabs tabs={CLUSTER_TABS} />
       <Loaded query={query}>
         {(cluster) => (
           <>
@@ -138,7 +135,7 @@ export default function ClusterPage() {
             <Figures cluster={cluster} />
             {overview && <NodeTable nodes={overview.nodes} selected={node} />}
             <Replication cluster={cluster} />
-            {operates && <Maintenance cluster={cluster} />}
+            {operates && <Maintenance />}
           </>
         )}
       </Loaded>

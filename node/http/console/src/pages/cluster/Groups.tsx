@@ -5,7 +5,7 @@ import {
   type ClusterStatusResponse,
   NodeState,
 } from "@proto/admin_pb";
-import { change } from "@/api";
+import { change, useNodeName } from "@/api";
 import { count, holdfast } from "@/lib";
 import { Action, Badge, type Column, None, Status, Table } from "@/ui";
 
@@ -29,15 +29,14 @@ function Replica({ group, node }: { group: ClusterGroup; node: ClusterNode }) {
 }
 
 function MoveLeader({ group, nodes }: { group: ClusterGroup; nodes: ClusterNode[] }) {
+  const nodeName = useNodeName();
   const candidates = nodes.filter(
     ({ nodeId, storeOnly }) =>
       !storeOnly &&
       nodeId !== group.leaderNodeId &&
       group.members.some((one) => one.nodeId === nodeId && one.active && !one.learner),
   );
-  const options = Object.fromEntries(
-    candidates.map(({ nodeId, hostname }) => [nodeId, `Node ${nodeId} (${hostname})`]),
-  );
+  const options = Object.fromEntries(candidates.map(({ nodeId }) => [nodeId, nodeName(nodeId)]));
   return (
     <Action
       label="Transfer"
@@ -51,7 +50,7 @@ function MoveLeader({ group, nodes }: { group: ClusterGroup; nodes: ClusterNode[
           group: group.group,
           toNodeId: BigInt(node),
         });
-        return `Node ${leaderNodeId} leads group ${group.group}.`;
+        return `${nodeName(leaderNodeId)} leads group ${group.group}.`;
       }}
     >
       The cluster balances its leaders, so the group may move back later.
@@ -60,9 +59,10 @@ function MoveLeader({ group, nodes }: { group: ClusterGroup; nodes: ClusterNode[
 }
 
 export function Groups({ cluster: { groups, nodes } }: { cluster: ClusterStatusResponse }) {
+  const nodeName = useNodeName();
   const replicas = nodes.map(
     (node): Column<ClusterGroup> => ({
-      title: `Node ${node.nodeId}`,
+      title: nodeName(node.nodeId),
       kind: "number",
       cell: (group) => (
         <span className="cluster-replica">

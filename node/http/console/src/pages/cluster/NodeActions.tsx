@@ -6,7 +6,7 @@ import {
 } from "@proto/maintenance_pb";
 import { useQuery } from "@tanstack/react-query";
 import { CircleOff, Play, RotateCw } from "lucide-react";
-import { change, read } from "@/api";
+import { change, read, useNodeName } from "@/api";
 import { holdfast, plural } from "@/lib";
 import { Action, Button, ErrorText, FormDialog, Loading, Notice, openDialog, REASON } from "@/ui";
 
@@ -75,12 +75,13 @@ function NotIdle({ left: { groupsLed, attemptsRunning, sessions } }: { left: Nod
 }
 
 function DrainDialog({ node: { nodeId }, serving }: Props) {
+  const name = useNodeName()(nodeId);
   const action = Verb.DRAIN;
   const forecast = useForecast(nodeId, action);
   const needsForce = forecast.data?.needsForce;
   return (
     <FormDialog
-      title={`Drain node ${nodeId}`}
+      title={`Drain ${name}`}
       submit="Drain"
       danger={needsForce}
       disabled={!forecast.data}
@@ -96,7 +97,7 @@ function DrainDialog({ node: { nodeId }, serving }: Props) {
       command={({ force }) => holdfast("node drain", [], { node: nodeId, force })}
       run={async (values) => {
         const { drain } = await change(nodeMaintain, { nodeId, action, ...values }, SLOW);
-        return drain && !drain.done ? <NotIdle left={drain} /> : `Node ${nodeId} is drained.`;
+        return drain && !drain.done ? <NotIdle left={drain} /> : `${name} is drained.`;
       }}
     >
       <div className="stack">
@@ -112,18 +113,19 @@ function DrainDialog({ node: { nodeId }, serving }: Props) {
 }
 
 function RestartDialog({ node: { nodeId, hostname }, serving }: Props) {
+  const name = useNodeName()(nodeId);
   const action = Verb.RESTART;
   const forecast = useForecast(nodeId, action);
   return (
     <FormDialog
-      title={`Restart node ${nodeId}`}
+      title={`Restart ${name}`}
       submit="Restart"
       disabled={!forecast.data}
       fields={{ reason: REASON }}
       command={() => holdfast("node restart", [], { context: "NAME", address: hostname })}
       run={async (values) => {
         await change(nodeMaintain, { nodeId, action, ...values }, SLOW);
-        return `Node ${nodeId} is restarting.`;
+        return `${name} is restarting.`;
       }}
     >
       <div className="stack">
@@ -140,12 +142,13 @@ function RestartDialog({ node: { nodeId, hostname }, serving }: Props) {
 
 export function NodeActions(props: Props) {
   const { nodeId, state } = props.node;
+  const name = useNodeName()(nodeId);
   return (
     <div className="row">
       {state === NodeState.DRAINING ? (
         <Action
           label="Undrain"
-          title={`Undrain node ${nodeId}`}
+          title={`Undrain ${name}`}
           kind="primary"
           icon={Play}
           method={nodeMaintain}
@@ -153,7 +156,7 @@ export function NodeActions(props: Props) {
           command={() => holdfast("node undrain", [], { node: nodeId })}
           run={async (values) => {
             await change(nodeMaintain, { nodeId, action: Verb.UNDRAIN, ...values });
-            return `Node ${nodeId} is back in service.`;
+            return `${name} is back in service.`;
           }}
         >
           It accepts mail again, and takes back its share of the groups.

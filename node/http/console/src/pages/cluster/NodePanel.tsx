@@ -1,6 +1,6 @@
 import { type ClusterNode, type ClusterStatusResponse, NodeState } from "@proto/admin_pb";
 import { ConcernTarget_Kind as Kind } from "@proto/overview_pb";
-import { useOverview } from "@/api";
+import { useNodeName, useOverview } from "@/api";
 import { RemedyButton } from "@/features/actions/RemedyButton";
 import { bytes, count, duration, href, plural, to } from "@/lib";
 import {
@@ -73,7 +73,7 @@ function Details({ node }: { node: ClusterNode }) {
               <Text>{look.state}</Text>
             </Status>
           ),
-          "Host name": node.hostname,
+          "Node ID": node.nodeId,
           "Cluster address": node.address,
           Console: /^https?:\/\//.test(url) && <TextLink href={url}>{url}</TextLink>,
           "Last heartbeat": node.heardMsAgo ? `${duration(node.heardMsAgo / 1000n)} ago` : "",
@@ -86,9 +86,10 @@ function Details({ node }: { node: ClusterNode }) {
 
 export function NodePanel({ id, cluster }: { id: string; cluster: ClusterStatusResponse }) {
   const { nodes } = cluster;
+  const nameOf = useNodeName();
   const node = nodes.find(({ nodeId }) => String(nodeId) === id);
   return (
-    <Panel title={<Text>{`Node ${id}`}</Text>} close={href("cluster")}>
+    <Panel title={<Text>{nameOf(id)}</Text>} close={href("cluster")}>
       {node && nodes.length > 1 && node.state !== NodeState.SILENT && (
         <NodeActions node={node} serving={node.nodeId === cluster.nodeId} />
       )}

@@ -2,58 +2,23 @@ import { Delay_Kind } from "@proto/admin_pb";
 import { Debug } from "@proto/debug_pb";
 import { Explain } from "@proto/explain_pb";
 import type { DestinationLook } from "@proto/overview_pb";
-import { Routes, type RouteTestResponse } from "@proto/routes_pb";
+import { Routes } from "@proto/routes_pb";
 import { Plug, Radio, Settings } from "lucide-react";
-import { read, useRead } from "@/api";
+import { useRead } from "@/api";
 import { DelayNotice } from "@/features/destinations/DelayNotice";
 import { lastHour, useDestinations } from "@/features/destinations/Domains";
 import { forMail, isPause } from "@/features/destinations/delays";
 import { PauseButton, ResumeButton } from "@/features/destinations/pauses";
 import { ReplyAdvice } from "@/features/destinations/ReplyAdvice";
+import { RouteTestResult, testRoute } from "@/features/destinations/RouteTest";
 import { QueueButton } from "@/features/queue/QueueButton";
 import { count, here, holdfast, href, to } from "@/lib";
-import {
-  Action,
-  Button,
-  Figure,
-  Loaded,
-  Notice,
-  openDialog,
-  Panel,
-  Status,
-  Text,
-  toneOf,
-} from "@/ui";
+import { Action, Button, Figure, Loaded, Notice, openDialog, Panel, Text, toneOf } from "@/ui";
 import { FollowDialog } from "./FollowDialog";
 import { RouteFacts } from "./RouteFacts";
 
-const ROUTE_TEST_TIMEOUT_MS = 60_000;
 /** An explanation asks the DNS. */
 const EXPLAIN_EVERY_MS = 30_000;
-
-function RouteTestResult({ ok, nodeId, route, steps }: RouteTestResponse) {
-  return (
-    <>
-      <Notice
-        tone={ok ? "info" : "trouble"}
-        title={
-          ok
-            ? `Node ${nodeId} connected; no recipient was tried.`
-            : `The route fails from node ${nodeId}.`
-        }
-      >
-        <Text>{route}</Text>
-      </Notice>
-      <div className="stack tight">
-        {[...steps.entries()].map(([position, step]) => (
-          <Status key={position} tone={step.ok ? "well" : "trouble"}>
-            <Text>{step.ok ? step.what : `Failed: ${step.what}`}</Text>
-          </Status>
-        ))}
-      </div>
-    </>
-  );
-}
 
 function Summary({ look, delayed }: { look: DestinationLook; delayed: boolean }) {
   const { destination, mood, lastAnswer, pauseReason, pausedUntil } = look;
@@ -135,11 +100,7 @@ export function DestinationPanel({ destination }: { destination: string }) {
           command={({ sender }) => holdfast("route test", [destination], { sender })}
           run={async ({ sender }, { progress, signal }) => {
             progress("Connecting…");
-            const result = await read(
-              routeTest,
-              { destination, sender },
-              { signal, timeoutMs: ROUTE_TEST_TIMEOUT_MS },
-            );
+            const result = await testRoute({ destination, sender }, signal);
             return <RouteTestResult {...result} />;
           }}
         >

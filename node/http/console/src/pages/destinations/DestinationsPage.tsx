@@ -1,10 +1,10 @@
 import { Domains } from "@/features/destinations/Domains";
 import { OperatorPauses, PauseButton } from "@/features/destinations/pauses";
+import { DESTINATION_TABS } from "@/features/tabs";
 import { useParams } from "@/lib";
-import { Page } from "@/ui";
+import { Page, Tabs } from "@/ui";
 import { Connections } from "./Connections";
 import { DestinationPanel } from "./DestinationPanel";
-import { DestinationTabs } from "./DestinationTabs";
 
 export default function DestinationsPage() {
   const { name, tab } = useParams();
@@ -16,7 +16,7 @@ export default function DestinationsPage() {
       actions={<PauseButton />}
       panel={name && <DestinationPanel key={name} destination={name} />}
     >
-      <DestinationTabs current={showsConnections ? "Connections" : "Domains"} />
+      <Tabs tabs={DESTINATION_TABS} />
       <OperatorPauses />
       {showsConnections ? <Connections /> : <Domains selected={name} />}
     </Page>

@@ -1,6 +1,6 @@
 import { Debug, type DialogueLine } from "@proto/debug_pb";
 import { useState } from "react";
-import { stream } from "@/api";
+import { stream, useNodeName } from "@/api";
 import { holdfast } from "@/lib";
 import { FormDialog, REASON, Text, Time } from "@/ui";
 import "./destinations.css";
@@ -10,22 +10,26 @@ const MARKS: Record<string, string> = { command: "→", reply: "←" };
 
 type Line = DialogueLine & { key: number };
 
-const Dialogue = ({ lines }: { lines: Line[] }) =>
-  lines.length > 0 && (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls
-    <div className="dialogue mono" role="log" aria-label="SMTP dialogues" tabIndex={0}>
-      <div>
-        {lines.map(({ key, time, nodeId, dialogue, type, text }) => (
-          <p key={key}>
-            <span className="soft">
-              <Time at={time} /> {dialogue || `node ${nodeId}`} {MARKS[type] ?? "·"}
-            </span>{" "}
-            <Text>{text}</Text>
-          </p>
-        ))}
+function Dialogue({ lines }: { lines: Line[] }) {
+  const nameOf = useNodeName();
+  return (
+    lines.length > 0 && (
+      // biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls
+      <div className="dialogue mono" role="log" aria-label="SMTP dialogues" tabIndex={0}>
+        <div>
+          {lines.map(({ key, time, nodeId, dialogue, type, text }) => (
+            <p key={key}>
+              <span className="soft">
+                <Time at={time} /> {dialogue || nameOf(nodeId)} {MARKS[type] ?? "·"}
+              </span>{" "}
+              <Text>{text}</Text>
+            </p>
+          ))}
+        </div>
       </div>
-    </div>
+    )
   );
+}
 
 export function FollowDialog({ destination }: { destination: string }) {
   const [lines, setLines] = useState<Line[]>([]);

@@ -6,6 +6,7 @@ import {
 } from "@proto/pools_pb";
 import { useRead } from "@/api";
 import { ResumeButton } from "@/features/destinations/pauses";
+import { DESTINATION_TABS } from "@/features/tabs";
 import { count, here, href, to, useParams } from "@/lib";
 import {
   Badge,
@@ -18,10 +19,10 @@ import {
   Page,
   Panel,
   Table,
+  Tabs,
   Text,
   TextLink,
 } from "@/ui";
-import { DestinationTabs } from "./DestinationTabs";
 
 /** The worst state at any of these receivers. */
 function StateBadge({ at }: { at: PoolReceiverState[] }) {
@@ -138,7 +139,7 @@ export default function PoolsPage() {
       description="The addresses that mail is sent from. Counts are those of today (UTC), in the whole cluster."
       panel={shown && <AddressPanel {...shown} />}
     >
-      <DestinationTabs current="IP pools" />
+      <Tabs tabs={DESTINATION_TABS} />
       <Loaded query={query}>
         {() =>
           pools.length === 0 ? (

@@ -4,7 +4,8 @@ import { Stethoscope } from "lucide-react";
 import { type SyntheticEvent, useState } from "react";
 import { read, useOverview } from "@/api";
 import { Concerns } from "@/features/overview/Concerns";
-import { Age, Button, Card, Empty, ErrorNotice, Notice, Page } from "@/ui";
+import { CLUSTER_TABS } from "@/features/tabs";
+import { Age, Button, Card, Empty, ErrorNotice, Notice, Page, Tabs } from "@/ui";
 import { Report } from "./Report";
 
 /** What the nodes have found by themselves, or in anybody's last run. */
@@ -75,6 +76,7 @@ export default function DoctorPage() {
         </form>
       }
     >
+      <Tabs tabs={CLUSTER_TABS} />
       {isFetching ? (
         <Notice>The checks are running. This can take a minute.</Notice>
       ) : (

@@ -1,6 +1,6 @@
 import type { DoctorFinding } from "@proto/doctor_pb";
 import { Check } from "lucide-react";
-import { useOverview } from "@/api";
+import { useNodeName, useOverview } from "@/api";
 import { viewOfConcern } from "@/features/overview/targets";
 import { DnsRecords } from "@/features/sending-domains/DnsRecords";
 import { here, href, navigate, useParams } from "@/lib";
@@ -61,6 +61,8 @@ function Finding({ finding }: { finding: DoctorFinding }) {
 
 export function Report({ findings }: { findings: DoctorFinding[] }) {
   const { show = "" } = useParams();
+  const nameOf = useNodeName();
+  const titleOf = (subject: string) => subject.replace(/^node (\d+)$/, (_, id) => nameOf(id));
   const shown = findings
     .filter(({ verdict }) => show || verdict !== "ok")
     .sort((a, b) => rankOf(a) - rankOf(b));
@@ -86,7 +88,7 @@ export function Report({ findings }: { findings: DoctorFinding[] }) {
         </Card>
       )}
       {[...new Set(shown.map(({ subject }) => subject))].map((subject) => (
-        <Card key={subject} title={<TextLink href={routeOf(subject)}>{subject}</TextLink>}>
+        <Card key={subject} title={<TextLink href={routeOf(subject)}>{titleOf(subject)}</TextLink>}>
           <ul className="doctor-findings">
             {shown
               .filter((one) => one.subject === subject)

@@ -1,9 +1,25 @@
 import type { MailingEstimate, MailingRate } from "@proto/mailing_pb";
-import { count, label, plural } from "@/lib";
-import { Card, type Column, Facts, Table, Text, Time } from "@/ui";
+import { count, href, label, plural } from "@/lib";
+import { Age, Card, type Column, Facts, Table, Text, Time } from "@/ui";
 
 function rateOf({ messagesPerSecond: rate }: MailingRate) {
-  return rate >= 1 ? `${rate.toFixed(1)}/s` : `${count(Math.round(rate * 3600))}/h`;
+  return rate >= 1 ? `${rate.toFixed(1)}/s` : `${count(rate * 3600)}/h`;
+}
+
+/** By MailingRate.setting. */
+const SETTINGS: Record<string, string> = {
+  connections_max: "Connection limit",
+  "destinations.message_rate": "Destination's rate limit",
+  "next_hops.message_rate": "Next hop's rate limit",
+  "next_hops.address_message_rate": "Source address's rate limit",
+  "streams.message_rate": "Stream's rate limit",
+};
+
+function limitOf({ receiver, limitedBy, setting }: MailingRate) {
+  if (!setting) return label(limitedBy);
+  const tab = setting.startsWith("streams.") ? "streams" : "limits";
+  const place = setting.startsWith("destinations.") ? { destination: receiver } : { tab };
+  return <a href={href("settings", place)}>{SETTINGS[setting] ?? setting}</a>;
 }
 
 const COLUMNS: Column<MailingRate>[] = [
@@ -12,8 +28,8 @@ const COLUMNS: Column<MailingRate>[] = [
   { title: "Rate", kind: "number", cell: rateOf },
   {
     title: "Limited by",
-    kind: "grow",
-    cell: ({ limitedBy, setting }) => (setting ? <Text mono>{setting}</Text> : label(limitedBy)),
+    kind: "wrap",
+    cell: limitOf,
   },
 ];
 
@@ -22,8 +38,16 @@ export function Estimate({ of: { end, stalled, receivers } }: { of: MailingEstim
     <Card title="Delivery rates">
       <Facts
         items={{
-          "Estimated end": end ? <Time at={end} full /> : "Unknown",
-          Stalled: stalled > 0 && plural(stalled, "recipient"),
+          "Estimated end": end ? (
+            <>
+              <Time at={end} />, <Age at={end} />
+            </>
+          ) : (
+            "Unknown"
+          ),
+          Stalled:
+            stalled > 0 &&
+            `${plural(stalled, "recipient")}, waiting for a retry, the end of a pause, or a receiver that accepts nothing`,
         }}
       />
       <Table

@@ -37,30 +37,34 @@ function Item({ step, next }: { step: Step; next: boolean }) {
   );
 }
 
-function Checklist({
-  overview,
-  delivered,
-  onHide,
-}: {
-  overview: OverviewResponse;
-  delivered: boolean;
-  onHide: () => void;
-}) {
-  useEffect(() => remember(STORAGE_KEY, "open"), []);
+/** Nothing while a part is loading. */
+function useSteps({ day, hosted }: OverviewResponse): Step[] | undefined {
+  const today = Boolean(day?.delivered.some(Boolean));
+  const month = useRead(Overview.method.series, ALL_TRAFFIC, { enabled: !today }).data;
   const accounts = useRead(Accounts.method.accountList, {}).data?.accounts;
   const policy = useRead(Admin.method.policyShow, {}).data?.summary;
   const users = useRead(Users.method.userList, {}).data?.users;
   const keys = useRead(Dkim.method.dkimList, {}).data?.keys;
-  if (!accounts || !policy || !users || !keys) return null;
-  const steps = stepsOf({
-    accounts,
-    policy,
-    users,
-    keys,
-    hosted: Boolean(overview.hosted),
-    delivered,
-  });
-  const next = steps.find(({ done, optional }) => !done && !optional);
+  if (!accounts || !policy || !users || !keys || !(today || month)) return undefined;
+  const delivered = today || Boolean(month?.total?.counts?.delivered);
+  return stepsOf({ accounts, policy, users, keys, hosted: Boolean(hosted), delivered });
+}
+
+function Checklist({ overview, onClose }: { overview: OverviewResponse; onClose: () => void }) {
+  const steps = useSteps(overview);
+  const next = steps?.find(({ done, optional }) => !done && !optional);
+  const isWanted = steps && (Boolean(next) || recall(STORAGE_KEY) === "open");
+  useEffect(() => {
+    if (isWanted) remember(STORAGE_KEY, "open");
+  }, [isWanted]);
+  useEffect(() => {
+    if (isWanted === false) onClose();
+  }, [isWanted, onClose]);
+  if (!isWanted) return null;
+  function onHide() {
+    remember(STORAGE_KEY, "closed");
+    onClose();
+  }
   return (
     <Card
       title="First steps"
@@ -80,13 +84,11 @@ function Checklist({
   );
 }
 
-/** For operators of a cluster that has delivered no mail. It then stays until they hide it. */
+/** For operators of a cluster with a required step left. It then stays until they hide it. */
 export function FirstSteps({ overview }: { overview: OverviewResponse }) {
   const [closed, setClosed] = useState(() => recall(STORAGE_KEY) === "closed");
   const wanted = useMayCall(Accounts.method.accountList) && !closed;
   const today = Boolean(overview.day?.delivered.some(Boolean));
-  const month = useRead(Overview.method.series, ALL_TRAFFIC, { enabled: wanted && !today }).data;
-  const delivered = today || Boolean(month?.total?.counts?.delivered);
   if (!useSession() && overview.day && !today && !closed) {
     return (
       <Notice title="No mail was delivered in the last day.">
@@ -94,10 +96,5 @@ export function FirstSteps({ overview }: { overview: OverviewResponse }) {
       </Notice>
     );
   }
-  if (!wanted || !((month && !delivered) || recall(STORAGE_KEY) === "open")) return null;
-  const hide = () => {
-    remember(STORAGE_KEY, "closed");
-    setClosed(true);
-  };
-  return <Checklist overview={overview} delivered={delivered} onHide={hide} />;
+  return wanted && <Checklist overview={overview} onClose={() => setClosed(true)} />;
 }

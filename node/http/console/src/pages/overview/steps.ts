@@ -70,15 +70,17 @@ export function stepsOf({ accounts, policy, users, keys, hosted, delivered }: Se
         : "Without a route, mail goes directly to each receiver on port 25.",
       done: policy.smarthost !== "",
       optional: true,
-      links: { "Edit routes": href("settings", { tab: "routes" }) },
+      links: policy.smarthost
+        ? { "Show routes": href("settings") }
+        : { "Add provider": to.dialog("settings", "Add provider") },
     },
     signingStep(keys),
     {
       title: "Deliver a first message",
-      text: "Open a port for your clients, send a message, and follow it under Messages.",
+      text: "Send one to an SMTP port of any node, and follow it under Messages.",
       done: delivered,
       links: {
-        "Edit ports": href("settings", { tab: "ports" }),
+        "Show ports": href("settings", { tab: "ports" }),
         "Show messages": href("messages"),
       },
     },

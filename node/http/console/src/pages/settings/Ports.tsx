@@ -1,194 +1,126 @@
-import { create } from "@bufbuild/protobuf";
-import { Admin } from "@proto/admin_pb";
-import { ServicesSchema } from "@proto/cluster_file_pb";
-import { ListenerSchema } from "@proto/config_pb";
-import { type MemberListResponse, MemberSettingsSchema, Members } from "@proto/members_pb";
-import { Pencil } from "lucide-react";
-import { useEffect, useRef, useState } from "react";
-import { read, refresh, useMayCall, useRead } from "@/api";
-import { Diff } from "@/features/policy/Changes";
-import { messagesOf, type Settings, textOf } from "@/features/policy/values";
-import { href, plural } from "@/lib";
-import {
-  Button,
-  Card,
-  closeDialog,
-  Facts,
-  FormDialog,
-  Loaded,
-  Notice,
-  openDialog,
-  REASON,
-  Text,
-} from "@/ui";
-import { labelOf, summary, valuesText } from "./describe";
-import { type Member, type PortPlan, planPorts, reportOf, servicesIn } from "./portPlan";
-import { checkPorts, requestCheck, rollOut } from "./portRollout";
-import type { Problem } from "./SchemaFields";
-import { SettingsDialog } from "./SettingsDialog";
-import { usePolicy } from "./usePolicy";
+// Only `holdfast apply` changes ports, because it restarts the nodes and can undo a failed change.
 
-const { memberList, memberSet } = Members.method;
+import type { DescField } from "@bufbuild/protobuf";
+import { Admin, type ClusterNode } from "@proto/admin_pb";
+import { ClusterFileSchema, ServicesSchema } from "@proto/cluster_file_pb";
+import { type MemberReport, Members } from "@proto/members_pb";
+import { useMayCall, useNodeName, useRead } from "@/api";
+import { rewrite } from "@/features/policy/rewrite";
+import { readSettings } from "@/features/policy/syntax";
+import { messagesOf, type Settings, textOf, textsOf } from "@/features/policy/values";
+import { Card, type Column, Copyable, Loaded, Notice, Table, Text } from "@/ui";
+import { labelOf } from "./describe";
+import { Summary } from "./Summary";
+
 const MEMBER_SETTINGS_LEVEL = 5;
-const NEEDS_POSTMASTER = (
-  <>
-    A listener for other machines requires a{" "}
-    <a href={href("settings", { field: "postmaster_address" })}>postmaster address</a>.
-  </>
-);
+const COMMANDS =
+  "holdfast export > cluster.textproto\n$EDITOR cluster.textproto\nholdfast apply cluster.textproto";
 
-/** A node's own check names no field, and does not look at the policy. */
-function addressProblems(services: Settings, hasPostmaster: boolean): Problem[] {
-  return ["listeners", "api", "console"].flatMap((name) =>
-    messagesOf(services, name).flatMap((service, index): Problem[] => {
-      const address = textOf(service, "address");
-      const path = [
-        { name, index },
-        { name: "address", index: 0 },
-      ];
-      if (!/^([\d.]+|\[.+\]):\d+$/.test(address)) {
-        return [{ path, text: "Enter an IP address and a port, such as 0.0.0.0:587 or [::]:587." }];
-      }
-      if (name !== "listeners" || hasPostmaster || /^(127\.|\[::1\])/.test(address)) return [];
-      return [{ path, text: NEEDS_POSTMASTER }];
-    }),
+interface Port {
+  field: DescField;
+  address: string;
+  settings: Settings;
+}
+
+const DEFAULTS: Settings = {
+  listeners: [{ address: ["127.0.0.1:2525"] }],
+  http_address: ["127.0.0.1:7080"],
+};
+
+function portsOf(services: Settings): Port[] {
+  const unset = { roles: ["MX", "SUBMISSION"], tls: [services.tls ? "STARTTLS" : "NONE"] };
+  const listeners = messagesOf(services, "listeners").map((one) => ({ ...unset, ...one }));
+  const inEffect = { ...services, listeners };
+  return ServicesSchema.fields.flatMap((field) =>
+    [
+      ...messagesOf(inEffect, field.name),
+      ...textsOf(inEffect, field.name).map((one) => ({ address: [one] })),
+    ]
+      .map((one) => ({ field, address: textOf(one, "address"), settings: { ...one, address: [] } }))
+      .filter(({ address }) => address && address !== "off"),
   );
 }
 
-function RolloutDialog({ plan, back }: { plan: PortPlan; back: () => void }) {
-  const isDone = useRef(false);
-  return (
-    <FormDialog
-      wide
-      title="Apply the ports"
-      submit="Apply and restart"
-      method={memberSet}
-      disabled={!plan.diff}
-      fields={{ reason: REASON }}
-      onClose={() => (isDone.current ? closeDialog() : back())}
-      run={async ({ reason }, task) => {
-        await rollOut(plan, reason, task);
-        isDone.current = true;
-        return `Changed the ports of ${plural(plan.steps.length, "node")}.`;
-      }}
-    >
-      <p>
-        The nodes restart one at a time; keep this page open. With fewer than three nodes, mail
-        pauses meanwhile. A node that cannot start returns to its present ports.
-      </p>
-      <Diff diff={plan.diff} />
-      {plan.steps.some(({ adopts }) => adopts) && (
-        <Notice>These values replace those in the node file, until that file is edited.</Notice>
-      )}
-      {plan.changesConsole && (
-        <Notice tone="attention">
-          This page may lose its connection during the last restart. Open the console's new address
-          then.
-        </Notice>
-      )}
-    </FormDialog>
-  );
+const COLUMNS: Column<Port>[] = [
+  { title: "Service", cell: ({ field }) => labelOf(field) },
+  { title: "Address", cell: ({ address }) => <Text mono>{address}</Text> },
+  {
+    title: "Settings",
+    kind: "wrap",
+    cell: ({ field, settings }) => <Summary type={field.message} settings={settings} />,
+  },
+];
+
+/** Nodes with the same ports. */
+interface Group {
+  nodes: ClusterNode[];
+  ports: Port[];
+  /** Their block of the cluster file. Empty if only their status heartbeats are known. */
+  block: string;
 }
 
-interface PortsProps {
-  members: Member[];
-  base: Settings;
-  isAll: boolean;
-}
-
-function PortsDialog({ members, base, isAll }: PortsProps) {
-  const [plan, setPlan] = useState<PortPlan>();
-  const policy = usePolicy();
-  async function check(edited: Settings) {
-    const problems = addressProblems(edited, Boolean(policy.data?.settings.postmaster_address));
-    if (problems.length > 0) return problems;
-    const planned = planPorts(await read(memberList, {}), members, base, edited, isAll);
-    await checkPorts(planned);
-    setPlan(planned);
-    return [];
-  }
-  return (
-    <SettingsDialog
-      title={`Ports of ${isAll ? "all nodes" : members[0]?.hostname}`}
-      type={ServicesSchema}
-      initial={base}
-      check={check}
-      review={(_, back) => plan && <RolloutDialog plan={plan} back={back} />}
-    />
-  );
-}
-
-function factsOf(services: Settings): Record<string, string> {
-  const listeners = messagesOf(services, "listeners").map((one, index) => [
-    `Listener ${index + 1}`,
-    summary(ListenerSchema, one),
-  ]);
-  const others = ServicesSchema.fields
-    .filter(({ name }) => name !== "listeners")
-    .map((field) => [
-      labelOf(field),
-      messagesOf(services, field.name)
-        .map((one) => summary(field.message, one))
-        .join() || valuesText(field, services[field.name]),
-    ]);
-  return Object.fromEntries([["Listener 1", "Default"], ...listeners, ...others]);
-}
-
-function NodeCards({
-  list,
-  members,
-  serving,
-}: {
-  list: MemberListResponse;
-  members: Member[];
-  serving: bigint;
-}) {
-  // Without TLS between the nodes, they report only after the first request.
-  const asks = useMayCall(memberSet) && members.length > 1 && list.reports.length < 2;
-  useEffect(() => {
-    if (asks)
-      void requestCheck([create(MemberSettingsSchema, { nodeId: serving })]).then(refresh, refresh);
-  }, [asks, serving]);
-
-  function editButton(label: string, chosen: Member[]) {
-    const base = servicesIn(reportOf(list, chosen.at(-1)?.nodeId ?? 0n)?.running);
-    const isAll = chosen.length > 1 || members.length === 1;
-    return (
-      <Button
-        icon={Pencil}
-        method={memberSet}
-        disabled={chosen.some(({ nodeId }) => !reportOf(list, nodeId))}
-        onClick={() => openDialog(<PortsDialog members={chosen} base={base} isAll={isAll} />)}
-      >
-        {label}
-      </Button>
+function groupOf(node: ClusterNode, report: MemberReport | undefined): Group {
+  if (!report) {
+    const addresses = node.listeners.map(
+      ({ ip, port }) => `${ip.includes(":") ? `[${ip}]` : ip}:${port}`,
     );
+    const field = ServicesSchema.field.listeners;
+    const ports = [...new Set(addresses)].map((address) => ({ field, address, settings: {} }));
+    return { nodes: [node], ports, block: "" };
   }
-  // The node that serves this page restarts last.
-  const relays = members
-    .filter(({ nodeId }) => !reportOf(list, nodeId)?.storeOnly)
-    .sort((a, b) => Number(a.nodeId === serving) - Number(b.nodeId === serving));
+  const services = { ...DEFAULTS, ...readSettings(report.running), hostname: [] };
+  const block = rewrite(ClusterFileSchema, "", { services: [services] }).trim();
+  return { nodes: [node], ports: portsOf(services), block };
+}
+
+function NodeCards({ nodes, reports }: { nodes: ClusterNode[]; reports: MemberReport[] }) {
+  const nameOf = useNodeName();
+  const current = reports.filter((one) => nodes.some(({ nodeId }) => nodeId === one.nodeId));
+  const groups: Group[] = [];
+  for (const node of nodes) {
+    const own = groupOf(
+      node,
+      current.find(({ nodeId }) => nodeId === node.nodeId),
+    );
+    const equal = groups.find(({ block }) => block && block === own.block);
+    if (equal) equal.nodes.push(node);
+    else groups.push(own);
+  }
   return (
     <>
-      {relays.length > 1 && <div className="row">{editButton("Edit all nodes", relays)}</div>}
-      {members.map((member) => {
-        const report = reportOf(list, member.nodeId);
+      {current
+        .filter(({ error, waiting }) => error || waiting)
+        .map(({ nodeId, error, waiting }) => (
+          <Notice
+            key={nodeId}
+            tone="attention"
+            title={`A change of ${nameOf(nodeId)} ${waiting ? "waits" : "was refused"}:`}
+          >
+            <Text>{waiting || error}</Text>
+          </Notice>
+        ))}
+      {groups.map(({ nodes: members, ports, block }) => {
+        const names = members.map(({ nodeId }) => nameOf(nodeId)).join(", ");
         return (
           <Card
-            key={member.nodeId}
-            title={<Text>{member.hostname}</Text>}
-            actions={editButton("Edit", [member])}
+            key={names}
+            title={<Text>{`Ports of ${names}`}</Text>}
+            note={!block && "Only its SMTP ports are known."}
           >
-            {report ? (
-              <Facts
-                items={{
-                  ...factsOf(servicesIn(report.running)),
-                  "Change refused": report.error,
-                  "Change waits": report.waiting,
-                }}
-              />
-            ) : (
-              <p>It has not reported its ports yet.</p>
+            <Table
+              label={`Ports of ${names}`}
+              columns={COLUMNS}
+              rows={ports}
+              rowKey={({ field, address }) => `${field.name} ${address}`}
+              empty="It has reported no port"
+            />
+            {block && (
+              <details className="settings-lines">
+                <summary>
+                  Lines for the cluster file{groups.length > 1 && ", in the node's members block"}
+                </summary>
+                <Copyable label="Copy the lines">{block}</Copyable>
+              </details>
             )}
           </Card>
         );
@@ -197,30 +129,41 @@ function NodeCards({
   );
 }
 
+function Instructions({ featureLevel }: { featureLevel: number }) {
+  if (!useMayCall(Members.method.memberSet)) return null;
+  if (featureLevel < MEMBER_SETTINGS_LEVEL)
+    return (
+      <Notice>
+        Below feature level {MEMBER_SETTINGS_LEVEL}, ports are set in each node's file.
+      </Notice>
+    );
+  return (
+    <Card title="Open, move or close a port" note="On the command line of any node">
+      <p>
+        Edit the <code>services</code> block of the cluster file. The nodes check the change, and
+        then restart one at a time.
+      </p>
+      <Copyable label="Copy the commands">{COMMANDS}</Copyable>
+    </Card>
+  );
+}
+
 export function Ports() {
-  const list = useRead(memberList, {}, { every: 2000 });
+  const list = useRead(Members.method.memberList, {});
   return (
     <Loaded query={useRead(Admin.method.clusterStatus, {})}>
-      {({ nodes, nodeId, featureLevel }) =>
-        featureLevel < MEMBER_SETTINGS_LEVEL ? (
-          <Notice>
-            Below feature level {MEMBER_SETTINGS_LEVEL}, ports are set in each node's file.
-          </Notice>
-        ) : (
-          <Loaded query={list}>
-            {(data) => (
-              <NodeCards
-                list={data}
-                serving={nodeId}
-                members={nodes.map((node) => ({
-                  ...node,
-                  hostname: node.hostname || `Node ${node.nodeId}`,
-                }))}
-              />
-            )}
-          </Loaded>
-        )
-      }
+      {({ nodes, featureLevel }) => (
+        <>
+          {featureLevel < MEMBER_SETTINGS_LEVEL ? (
+            <NodeCards nodes={nodes} reports={[]} />
+          ) : (
+            <Loaded query={list}>
+              {({ reports }) => <NodeCards nodes={nodes} reports={reports} />}
+            </Loaded>
+          )}
+          <Instructions featureLevel={featureLevel} />
+        </>
+      )}
     </Loaded>
   );
 }

@@ -1,19 +1,17 @@
 import type { DescField, DescMessage } from "@bufbuild/protobuf";
-import { type ReactNode, useState } from "react";
+import { type ReactElement, useState } from "react";
 import { messagesOf, type Settings, same } from "@/features/policy/values";
 import { FormDialog, Loading } from "@/ui";
 import { layoutOf } from "./describe";
 import { type Problem, SchemaFields } from "./SchemaFields";
-import { NewSecrets } from "./SecretControl";
 
 interface SettingsDialogProps {
   title: string;
   type: DescMessage;
   fields?: DescField[];
   initial: Settings;
-  check: (value: Settings) => Promise<Problem[]>;
-  /** The dialog that shows the difference and applies it. */
-  review: (value: Settings, back: () => void) => ReactNode;
+  /** Returns what is wrong, or else the dialog that shows the difference and applies it. */
+  review: (value: Settings, back: () => void) => Promise<Problem[] | ReactElement>;
 }
 
 /** All values of the innermost field of a path. */
@@ -28,7 +26,6 @@ export function SettingsDialog({
   type,
   fields = type.fields,
   initial,
-  check,
   review,
 }: SettingsDialogProps) {
   const defaults = fields
@@ -38,9 +35,8 @@ export function SettingsDialog({
   const untouched = defaults.filter(([name, values]) => same(values, shown[name]));
   const value = { ...shown, ...Object.fromEntries(untouched.map(([name]) => [name, []])) };
   const [problems, setProblems] = useState<Problem[]>([]);
-  const [isReviewed, setReviewed] = useState(false);
-  const [secrets] = useState(new Map<string, () => Promise<boolean>>());
-  if (isReviewed) return review(value, () => setReviewed(false));
+  const [reviewed, setReviewed] = useState<ReactElement>();
+  if (reviewed) return reviewed;
 
   function edit(edited: Settings) {
     setShown(edited);
@@ -48,26 +44,18 @@ export function SettingsDialog({
   }
 
   async function run() {
-    const invalid = new Error("Correct the errors above. The settings are unchanged.");
     setProblems([]);
-    for (const store of [...secrets.values()]) if (!(await store())) throw invalid;
-    const found = await check(value);
-    setProblems(found);
-    if (found.length > 0) throw invalid;
-    setReviewed(true);
+    const found = await review(value, () => setReviewed(undefined));
+    if (Array.isArray(found)) {
+      setProblems(found);
+      throw new Error("Correct the errors above. The settings are unchanged.");
+    }
+    setReviewed(found);
     return <Loading />;
   }
   return (
     <FormDialog wide title={title} submit="Review changes" run={run}>
-      <NewSecrets value={secrets}>
-        <SchemaFields
-          type={type}
-          fields={fields}
-          value={shown}
-          onChange={edit}
-          problems={problems}
-        />
-      </NewSecrets>
+      <SchemaFields type={type} fields={fields} value={shown} onChange={edit} problems={problems} />
     </FormDialog>
   );
 }

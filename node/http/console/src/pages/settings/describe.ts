@@ -1,4 +1,5 @@
 // What the schema and its comments say about a setting.
+
 import {
   type DescEnumValue,
   type DescField,
@@ -6,7 +7,8 @@ import {
   ScalarType,
 } from "@bufbuild/protobuf";
 import { COMMENTS } from "@proto/comments";
-import { fieldNamed, type Settings, type Value } from "@/features/policy/values";
+import { fieldNamed, type Value } from "@/features/policy/values";
+import { bytes } from "@/lib/format";
 import { LAYOUTS } from "./layouts";
 
 const ACRONYM =
@@ -79,29 +81,34 @@ export function choicesOf(field: DescField): Record<string, string> | undefined 
 export const fieldsNamed = (type: DescMessage, names: readonly string[]): DescField[] =>
   names.flatMap((name) => fieldNamed(type, name) ?? []);
 
-const LISTED_MAX = 12;
+export const LISTED_MAX = 12;
 
+/** Of a field that is not a message. */
 export function valuesText(field: DescField | undefined, values: readonly Value[] = []): string {
   const choices = new Map(Object.entries((field && choicesOf(field)) ?? {}));
   const texts = values
     .slice(0, LISTED_MAX)
-    .map((value) =>
-      typeof value === "string"
-        ? (choices.get(value) ?? value)
-        : `(${summary(field?.message, value) || "defaults"})`,
-    );
+    .map(String)
+    .map((value) => {
+      if (field && layoutOf(field).control?.startsWith("secret")) return `stored as ${value}`;
+      if (field?.name.includes("bytes") && /^[1-9]\d*$/.test(value)) return bytes(BigInt(value));
+      return choices.get(value) ?? value;
+    });
   return (
     texts.join(", ") + (values.length > LISTED_MAX ? ` and ${values.length - LISTED_MAX} more` : "")
   );
 }
 
-/** One line with all that is set, also fields that this console does not know. */
-export function summary(type: DescMessage | undefined, settings: Settings): string {
-  return Object.entries(settings)
-    .filter(([, values]) => values?.length)
-    .map(([name, values]) => {
-      const field = fieldNamed(type, name);
-      return `${field ? labelOf(field) : name}: ${valuesText(field, values)}`;
-    })
-    .join(" · ");
+/** What applies while a field is absent. Like the manual's reference, it comes from the schema. */
+export function defaultOf(field: DescField): string {
+  const name = `${ownerOf(field)}.${field.name}`;
+  const [, literals] =
+    /Default (?:and maximum )?("[^"]*"(?:(?:,| and) "[^"]*")*|\w+)/.exec(COMMENTS[name] ?? "") ??
+    [];
+  if (literals) return valuesText(field, literals.replaceAll('"', "").split(/, | and /));
+  const phrase =
+    layoutOf(field).unset ?? /Default: (.*?)(?:[.;] |\.$)/.exec(commentOf(name) ?? "")?.[1];
+  if (phrase) return phrase.replace(/^./, (letter) => letter.toUpperCase());
+  const marked = field.enum?.values.find((value) => meaningOf(value).includes("The default"));
+  return marked ? valuesText(field, [marked.name]) : field.fieldKind === "list" ? "None" : "";
 }

@@ -1,6 +1,7 @@
 // Turns what people type into the policy's values. What is not understood is passed on, and the
 // node then names the error.
 import { type DescField, ScalarType } from "@bufbuild/protobuf";
+import { type Settings, textOf } from "@/features/policy/values";
 
 /** Without thousands separators, and without leading zeros, which would make it octal. */
 export function wholeNumber(text: string): string {
@@ -74,4 +75,16 @@ export function patternsOf(destination: string): string[] {
   const domain = key.slice(key.lastIndexOf("@") + 1);
   const parents = [...domain.matchAll(/\./g)].map(({ index }) => domain.slice(index));
   return [...new Set([key, domain, ...parents, "*"])];
+}
+
+/** For a route with a next hop of its own: a destination and a sender that select it. */
+export function probeOf(field: DescField, route: Settings) {
+  if (field.name !== "routes" || readNextHop(textOf(route, "next_hop")).kind === "mx")
+    return undefined;
+  return {
+    destination: textOf(route, "destination")
+      .replace(/^\*$/, ".example")
+      .replace(/^\./, "route-test."),
+    sender: textOf(route, "sender").replace(/^@/, "route-test@"),
+  };
 }

@@ -9,6 +9,8 @@ interface FieldLayout {
   control?: "next hop" | "rate" | "secret" | "secret file" | "lines" | "users" | "pool";
   /** The default of a list. The form begins with it, because any value replaces all of it. */
   initial?: Value[];
+  /** What applies without a value, if the comment has no short "Default". */
+  unset?: string;
 }
 
 interface Layout {
@@ -25,7 +27,11 @@ interface Layout {
 
 const CONDITIONS = ["clients", "users", "senders", "recipients"];
 const RATE: FieldLayout = { control: "rate", hint: "For all nodes together." };
-const ADDRESS: FieldLayout = { hint: "0.0.0.0:587 is port 587 on all IPv4 addresses." };
+const PASSWORD: FieldLayout = {
+  control: "secret",
+  label: "Password",
+  hint: "Stored encrypted, and never shown again.",
+};
 const DESTINATION = "example.com, .example.com for its subdomains, or * for all other domains.";
 
 /** By the name of a message or an enumeration. */
@@ -45,6 +51,12 @@ export const LAYOUTS: Record<string, Layout> = {
       notices: { label: "Reports" },
       replays: { label: "Duplicate detection" },
       pools: { label: "IP pools" },
+      suppressions: {
+        label: "Discarded recipients",
+        hint: "Mail to these addresses or domains is recorded, but never delivered. Bounces, complaints and unsubscribes are on the page Suppressions instead.",
+      },
+      page_login: { label: "Dashboard login" },
+      postmaster_address: { unset: "None" },
       trusted_networks: {
         hint: "Clients in these networks may relay without a password: 192.0.2.0/24, 2001:db8::/32 or one address. Default: loopback only.",
         initial: ["127.0.0.0/8", "::1"],
@@ -56,7 +68,7 @@ export const LAYOUTS: Record<string, Layout> = {
     columns: ["destination", "next_hop"],
     fields: {
       destination: { hint: `${DESTINATION} Also one address.` },
-      next_hop: { control: "next hop" },
+      next_hop: { control: "next hop", unset: "MX hosts" },
       port: {
         label: "Port of the MX hosts",
         hint: "Only if the next hop has no port. Default: as under Outbound.",
@@ -70,7 +82,7 @@ export const LAYOUTS: Record<string, Layout> = {
   Login: {
     groups: { "": ["user", "password_secret"] },
     fields: {
-      password_secret: { control: "secret", hint: "Passwords are stored as secrets." },
+      password_secret: PASSWORD,
       user_secret: {
         control: "secret",
         label: "Secret user name",
@@ -85,7 +97,9 @@ export const LAYOUTS: Record<string, Layout> = {
       service_account: { control: "secret file" },
     },
   },
-  PageLogin: { fields: { password_secret: { control: "secret", hint: "Required." } } },
+  PageLogin: {
+    fields: { user: { unset: "None" }, password_secret: { ...PASSWORD, unset: "None" } },
+  },
   Blocklist: {
     fields: { zone_secret: { control: "secret", hint: "For a zone that contains an access key." } },
   },
@@ -167,31 +181,28 @@ export const LAYOUTS: Record<string, Layout> = {
     },
   },
   Pool: { noun: "IP pool", fields: { fallback_pool: { control: "pool" } } },
+  Suppression: { noun: "discarded recipient" },
+  Shaping: { fields: { block_pause: { unset: "Until a trial delivery succeeds" } } },
+  Notices: {
+    fields: {
+      report_sender: { unset: "The postmaster address through a provider, otherwise `<>`" },
+    },
+  },
   InboundCheck: { ordered: true },
   Milter: { ordered: true },
   ReplyRule: { ordered: true },
   Services: {
-    groups: { "": ["listeners", "api", "console"] },
     fields: {
-      listeners: { initial: [{ address: ["127.0.0.1:2525"] }] },
-      api: { label: "HTTP API", hint: "For applications, and for unsubscribe links." },
-      tls: { label: "TLS certificate", hint: "Without it, the listeners offer no TLS." },
+      listeners: { label: "SMTP" },
+      api: { label: "HTTP API" },
+      http_address: { label: "Dashboard" },
+      ready_address: { label: "Health checks" },
+      acme_addresses: { label: "ACME" },
     },
   },
-  Listener: {
-    groups: { "": ["address", "tls", "roles"] },
-    fields: {
-      address: ADDRESS,
-      roles: {
-        hint: "MX: mail for your domains. Submission: your own clients. Trusted: anybody who connects may relay. Default: MX and Submission.",
-      },
-    },
-  },
-  ApiConfig: { groups: { "": ["address"] } },
-  ConsoleConfig: { groups: { "": ["address", "url"] } },
 };
 
-/** The policy's fields on each tab. The last tab has all others. */
+/** The policy's fields on each tab. The tab General has all others. */
 export const TAB_FIELDS: Record<string, string[]> = {
   routes: ["routes", "outbound"],
   rules: ["rules"],

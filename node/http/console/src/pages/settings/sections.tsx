@@ -3,23 +3,28 @@ import type { DescField, DescMessage } from "@bufbuild/protobuf";
 import { Admin } from "@proto/admin_pb";
 import { ArrowUp, Pencil, Plus } from "lucide-react";
 import { type ReactElement, useState } from "react";
+import { useMayCall } from "@/api";
+import { RouteTest } from "@/features/destinations/RouteTest";
 import { messagesOf, type Settings, textOf } from "@/features/policy/values";
 import {
   Button,
   type ButtonProps,
   Card,
   type Column,
+  Dialog,
   Facts,
   openDialog,
   Prose,
   SearchBox,
   Table,
   Text,
+  useDialogLink,
 } from "@/ui";
-import { fieldsNamed, hintOf, labelOf, nounOf, summary, valuesText } from "./describe";
-import { patternKey, patternsOf } from "./input";
+import { defaultOf, fieldsNamed, hintOf, labelOf, nounOf, valuesText } from "./describe";
+import { patternKey, patternsOf, probeOf } from "./input";
 import { LAYOUTS } from "./layouts";
 import { PolicyDialog, ReviewDialog } from "./PolicyDialogs";
+import { Summary } from "./Summary";
 
 const SEARCH_FROM_ROWS = 15;
 
@@ -48,7 +53,12 @@ export function ValuesSection({
   const subject = field ?? (fields.length === 1 ? fields[0] : undefined);
   const title = subject ? labelOf(subject) : "General";
   const value = field ? (messagesOf(policy, field.name)[0] ?? {}) : policy;
-  const set = fields.filter(({ name }) => value[name]?.length);
+  const inEffect = (one: DescField) =>
+    valuesText(one, value[one.name]) || (
+      <>
+        <Prose>{defaultOf(one)}</Prose> <small>(default)</small>
+      </>
+    );
   const dialog = () => (
     <PolicyDialog
       title={title}
@@ -59,6 +69,7 @@ export function ValuesSection({
   );
   return (
     <Card
+      className="settings-values"
       title={title}
       actions={
         <Opener icon={Pencil} aria-label={`Edit ${title}`} dialog={dialog}>
@@ -67,15 +78,7 @@ export function ValuesSection({
       }
     >
       <Hint field={subject} />
-      {set.length === 0 ? (
-        <p>The defaults apply.</p>
-      ) : (
-        <Facts
-          items={Object.fromEntries(
-            set.map((one) => [labelOf(one), valuesText(one, value[one.name])]),
-          )}
-        />
-      )}
+      <Facts items={Object.fromEntries(fields.map((one) => [labelOf(one), inEffect(one)]))} />
     </Card>
   );
 }
@@ -95,8 +98,20 @@ function RowActions({ policy, field, type, row: [index, entry] }: ListProps & { 
   const review = (entries: Settings[]) => (
     <ReviewDialog base={policy} edited={{ ...policy, [field.name]: entries }} />
   );
+  const probe = probeOf(field, entry);
   return (
     <div className="row">
+      {probe && (
+        <Opener
+          dialog={() => (
+            <Dialog wide title={`Test ${textOf(entry, "next_hop")}`}>
+              <RouteTest {...probe} />
+            </Dialog>
+          )}
+        >
+          Test
+        </Opener>
+      )}
       {LAYOUTS[type.name]?.ordered && index > 0 && (
         <Opener
           icon={ArrowUp}
@@ -134,17 +149,39 @@ function columnsOf(props: ListProps): Column<Row>[] {
       (key): Column<Row> => ({
         title: labelOf(key),
         kind: "wrap",
-        cell: ([, entry]) => <Text>{valuesText(key, entry[key.name]) || "Default"}</Text>,
+        cell: ([, entry]) => <Text>{valuesText(key, entry[key.name]) || defaultOf(key)}</Text>,
       }),
     ),
     {
       title: "Settings",
       kind: "wrap",
       optional: true,
-      cell: ([, entry]) => <Text>{summary(props.type, { ...entry, ...withoutKeys })}</Text>,
+      cell: ([, entry]) => <Summary type={props.type} settings={{ ...entry, ...withoutKeys }} />,
     },
     { title: "Actions", kind: "actions", cell: (row) => <RowActions {...props} row={row} /> },
   ];
+}
+
+const PROVIDER: Settings = { destination: ["*"], next_hop: ["[]:587"], login: [{}] };
+
+/** The route for all other mail, unless that has a next hop already. */
+function AddProvider({ policy, field }: ListProps) {
+  const routes = messagesOf(policy, field.name);
+  const present = routes.find((one) => textOf(one, "destination") === "*" && !one.sender);
+  const index = present ? routes.indexOf(present) : routes.length;
+  const label = "Add provider";
+  const dialog = () => (
+    <PolicyDialog title={label} base={policy} entry={{ field, index, initial: PROVIDER }} />
+  );
+  const isOffered = useMayCall(Admin.method.policyApply) && !probeOf(field, present ?? {});
+  useDialogLink(isOffered && label, () => openDialog(dialog()));
+  return (
+    isOffered && (
+      <Opener kind="primary" icon={Plus} dialog={dialog}>
+        {label}
+      </Opener>
+    )
+  );
 }
 
 export function ListSection(props: ListProps) {
@@ -166,6 +203,7 @@ export function ListSection(props: ListProps) {
       {!destination && (search || all.length >= SEARCH_FROM_ROWS) && (
         <SearchBox label={`Search ${labelOf(field)}`} value={search} onSearch={setSearch} />
       )}
+      {field.name === "routes" && !destination && <AddProvider {...props} />}
       <Opener
         icon={Plus}
         dialog={() => (

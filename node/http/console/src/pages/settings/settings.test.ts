@@ -1,14 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create } from "@bufbuild/protobuf";
 import { ServicesSchema } from "@proto/cluster_file_pb";
 import { FallbackSchema, file_proto_config, LimitsSchema, PolicySchema } from "@proto/config_pb";
-import { MemberListResponseSchema } from "@proto/members_pb";
 import { readSettings } from "@/features/policy/syntax";
-import { fieldsNamed, hintOf, labelOf } from "./describe";
-import { listOf, patternsOf, readNextHop, scalarOf, writeNextHop } from "./input";
+import { defaultOf, fieldsNamed, hintOf, labelOf } from "./describe";
+import { listOf, patternsOf, probeOf, readNextHop, scalarOf, writeNextHop } from "./input";
 import { LAYOUTS, TAB_FIELDS } from "./layouts";
-import { planPorts, servicesIn } from "./portPlan";
+import { withNewNames, withPresentNames, writeSecret } from "./secrets";
 
 test("the layouts name only what the schema has", () => {
   const types = [...file_proto_config.messages, ...file_proto_config.enums, ServicesSchema];
@@ -61,24 +59,61 @@ test("each form of a next hop keeps its meaning", () => {
   assert.deepEqual(patternsOf("a.Bü.test"), ["a.xn--b-eha.test", ".xn--b-eha.test", ".test", "*"]);
 });
 
-test("a port for all nodes keeps what each has, and adopts only the changed field", () => {
-  const listener = (address: string) => `listeners { address: "${address}" } `;
-  const files = [`${listener("a:25")} http_address: "off"`, `hostname: "b" ${listener("b:25")}`];
-  const list = create(MemberListResponseSchema, {
-    services: listener("c:25"),
-    settings: [{ nodeId: 1n, revision: 4n, peerAddress: "p:1" }],
-    reports: files.map((file, index) => ({ nodeId: BigInt(index + 1), file, running: file })),
-  });
-  const members = [1n, 2n].map((nodeId) => ({ nodeId, hostname: `mx${nodeId}` }));
-  const plan = (text: string) =>
-    planPorts(list, members, servicesIn(files[1]), servicesIn(text), true);
-  const { steps, services } = plan(files[1] + listener("x:587"));
-  assert.deepEqual(
-    [...steps.map(({ after }) => after.services), services].map(servicesIn),
-    [...files, listener("c:25")].map((text) => servicesIn(text + listener("x:587"))),
+test("every setting outside a list has a value in effect", () => {
+  const fields = PolicySchema.fields.flatMap((field) =>
+    field.fieldKind === "message" ? field.message.fields : field.message ? [] : [field],
   );
-  const { revision, peerAddress, adopted = "" } = steps[0]?.after ?? {};
-  assert.deepEqual([revision, peerAddress], [5n, "p:1"]);
-  assert.deepEqual(readSettings(adopted), readSettings(listener("a:25")));
-  assert.throws(() => plan(listener("b:26")), /different for mx1/);
+  const defaults = Object.fromEntries(
+    fields.map((one) => [`${one.parent.name}.${one.name}`, defaultOf(one)]),
+  );
+  assert.deepEqual(
+    Object.keys(defaults).filter((name) => !defaults[name]),
+    [],
+  );
+  for (const [name, text] of Object.entries({
+    "Policy.trusted_networks": "127.0.0.0/8, ::1",
+    "Limits.message_bytes_max": "50 MiB",
+    "Limits.message_rate": "No limit",
+    "Retry.waits": "5m, 10m, 20m, 40m, 1h",
+    "Outbound.tls": "If offered",
+    "DeadLetters.keep_failed": "7d",
+    "DeadLetters.digest_interval": "1d",
+  }))
+    assert.equal(defaults[name], text);
+});
+
+test("a typed password becomes the name of a secret", () => {
+  const hop = (password: string) => ({
+    next_hop: ["[a.example]:587"],
+    login: [{ password_secret: [password] }],
+  });
+  const route = (first: string, second: string) => ({ ...hop(first), fallback: [hop(second)] });
+  const typed = (value: string, name = "old") => writeSecret({ name, value });
+  const [second, third] = ["a.example-password-2", "a.example-password-3"];
+  assert.deepEqual(withNewNames(route(typed(' "x\0'), typed("y")), ["a.example-password"]), {
+    settings: route(second, third),
+    secrets: [
+      { name: second, value: ' "x\0' },
+      { name: third, value: "y" },
+    ],
+  });
+  assert.deepEqual(withPresentNames(route(typed("x"), typed(""))), {
+    settings: route("old", "old"),
+    secrets: [{ name: "old", value: "x" }],
+  });
+  assert.equal(withPresentNames(route(typed("x"), typed("y"))), undefined);
+  assert.equal(withPresentNames(hop(typed("x", ""))), undefined);
+  for (const host of ["::1", "bü.example", "a.".repeat(100)]) {
+    const { secrets } = withNewNames({ ...hop(typed("x")), next_hop: [`[${host}]`] }, []);
+    assert.match(secrets[0]?.name ?? "", /^\w[\w.-]{0,63}$/);
+  }
+});
+
+test("a route is tested with mail that it matches", () => {
+  const probe = (text: string) => probeOf(PolicySchema.field.routes, readSettings(text));
+  assert.deepEqual(probe('destination: ".a.test" sender: "@b.test" next_hop: "[c]"'), {
+    destination: "route-test.a.test",
+    sender: "route-test@b.test",
+  });
+  assert.equal(probe('destination: "*"'), undefined);
 });

@@ -155,7 +155,7 @@ export default function SuppressionsPage() {
       </div>
       {inPolicy && (
         <Notice tone="attention">
-          The <a href={href("policy")}>policy</a> stops all mail to{" "}
+          The <a href={href("settings", { field: "suppressions" })}>policy</a> stops all mail to{" "}
           <Text>{`${inPolicy.address}. ${inPolicy.reason}`}</Text>
         </Notice>
       )}

@@ -41,7 +41,8 @@ export function History({ latest }: { latest: bigint }) {
   );
 }
 
-export function VersionPanel({ version, latest }: { version: bigint; latest: bigint }) {
+export function VersionPanel({ version }: { version: bigint }) {
+  const latest = useRead(policyShow, {}).data?.version?.version ?? 0n;
   const query = useRead(policyShow, { version }, { every: false });
   return (
     <Panel title={`Version ${version}`} close={here({ version: undefined })}>

@@ -140,7 +140,7 @@ export function SecretList() {
           rowKey={({ name }) => name}
           empty={
             <Empty icon={LockKeyhole} title="No secrets yet">
-              Set one for a smarthost's password or token, and refer to it by name in the policy.
+              A password that you enter for a provider is stored here.
             </Empty>
           }
         />
