@@ -110,7 +110,7 @@ def a_clone_is_refused_and_reported(cluster):
             wait_said(clone, "event=duplicate_node")
         witness.wait_admin_service()
         cases.expect_equal(address_of(2, witness), cluster.address(2), "the address")
-        text = f"second process with the ID of node 2 at {cluster.address(102)}"
+        text = f"second process with the ID of node 2 (node2.test) at {cluster.address(102)}"
         cases.wait_until(lambda: text in " ".join(witness.cli("overview", check=False).stdout.split()), PATIENCE,
                          "the overview names the clone", poll=0.5)
 

@@ -122,7 +122,7 @@ def published_advice_makes_it_pass(at):
     at.follow_advice()
     at.wait_in_overviews("PTR record", shown=False)
     # The time of the nightly backup may have passed since the start.
-    at.wait_says(2, 0, "node 3 connects to 192.0.2.1:25", "SMTP as node3.test is valid",
+    at.wait_says(2, 0, r"node 3 \(node3.test\) connects to 192.0.2.1:25", "SMTP as node3.test is valid",
                  "backup is not due yet|the last backup is")
     expect(("fail", "outbound", "node 2") in at.doctor("--destination", "none.example"), "a domain without hosts")
     expect(at.nodes[0].cli("doctor", "--destination", "a b", check=False).returncode, "an invalid destination")

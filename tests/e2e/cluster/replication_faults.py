@@ -67,7 +67,8 @@ def deliver(node, identities):
 
 def expect_no_tolerance(node, faulty, problem):
     wait_says(node, "overview", "2 of 3 nodes accept mail. Another failure would lose quorum.")
-    wait_says(node, "cluster status", f"tolerates no further failure until node {faulty} (node{faulty}.test) is back", problem)
+    wait_says(node, "cluster status", f"tolerates no further failure until node {faulty} (node{faulty}.test) is back",
+              problem)
     wait(lambda: node.metric("holdfast_nodes_may_fail") == 0
          and node.metric(f'holdfast_replication_stalled{{node="{faulty}"}}') == 1
          and node.metric(f'holdfast_replication_lag_entries{{node="{faulty}"}}'), "the metrics show it", node)

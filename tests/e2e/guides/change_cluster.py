@@ -9,12 +9,12 @@ import pathlib
 import re
 import subprocess
 import sys
-import tempfile
 
 import cases
-import dns_responder
 import guide
 import harness
+import installed
+import netns
 import pebble
 import sink
 import smtp_auth
@@ -182,17 +182,14 @@ def policy_diff_has_an_exit_code_on_request(site):
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with tempfile.TemporaryDirectory() as name, dns_responder.Responder({}) as dns, \
-            sink.Sink(sink.SinkOptions()) as receiver:
-        folder, resolver = pathlib.Path(name), f"127.0.0.1:{dns.port}"
+    netns.require()
+    with installed.Site(local=True, environment={"no_proxy": "*"}) as place, sink.Sink() as receiver:
+        folder, resolver = place.home, f"{netns.HUB}:53"
         (folder / "secret").write_text(SECRET + "\n")
         (folder / "basic").write_text(f"crm:{SECRET}")
-        options = smtp_auth.secured_options(folder, receiver)
-        options.node_extra += f'resolver {{ forwarders: "{resolver}" }}\n'
-        options.environment = {"no_proxy": "*"}
-        with pebble.Pebble(folder, harness.free_port(), resolver, environment={"PEBBLE_WFE_NONCEREJECT": "0"}) as ca, \
-                harness.Node(options) as node:
-            node.start()
+        node = place.setup("--next-hop", place.next_hop, *place.tls, "--submission")
+        node.smtp_port = 587
+        with pebble.Pebble(folder, harness.free_port(), resolver, environment={"PEBBLE_WFE_NONCEREJECT": "0"}) as ca:
             values = {"PORT": receiver.port, "DIRECTORY": ca.directory, "AUTHORITY": ca.authority}
             site = Site(node, folder, re.sub("|".join(values), lambda found: str(values[found[0]]), EVERYTHING))
             for case in (errors_and_dry_runs_change_nothing, a_run_that_failed_midway_is_completed,

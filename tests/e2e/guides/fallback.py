@@ -6,15 +6,16 @@ import itertools
 import os
 import re
 import shlex
+import smtplib
 import sys
-import tempfile
 import time
 
-import bulk_world
 import cases
 import certs
 import guide
 import harness
+import installed
+import netns
 import scripted_smtp
 from cases import expect, expect_equal
 
@@ -24,20 +25,24 @@ NUMBERS = itertools.count()
 
 class Providers:
     def __init__(self, stack):
-        certificate, key = certs.self_signed(stack.enter_context(tempfile.TemporaryDirectory()))
+        self.world = stack.enter_context(installed.Site())
+        (self.world.home / "providers").mkdir()
+        certificate, key = certs.self_signed(self.world.home / "providers", address=netns.HUB)
+        self.world.environment["SSL_CERT_FILE"] = str(certificate)
         self.first, self.second = (stack.enter_context(scripted_smtp.Host(
-            tls=certs.server_context(certificate, key), keywords=("AUTH PLAIN",))) for _ in range(2))
-        self.world = stack.enter_context(bulk_world.World(
-            nodes=3, retry_waits=(os.environ.get("FIRST_RETRY", "3s"),),
-            environment={"SSL_CERT_FILE": str(certificate)}, steady_leaders=False))
-        self.node = self.world.node
+            netns.HUB, tls=certs.server_context(certificate, key), keywords=("AUTH PLAIN",))) for _ in range(2))
+        self.node = self.world.setup("--trust", netns.HUB, postmaster="operator@outside.test")
+        self.world.grow()
         for name in ("first", "second"):
             self.node.cli("secret", "set", name, input_text=f"{name}-password")
         route = guide.block(PAGE, "fallback {").replace("[smtp.first.example]:587", self.first.hop)
-        self.node.apply_policy(routes={"outside.test": f"[127.0.0.1]:{self.world.sink.port}"}, policy_extra=(
-            self.node.options.policy_extra + route.replace("[smtp.second.example]:587", self.second.hop)))
+        self.node.cli("policy", "apply", "-", input_text="\n".join([
+            self.node.cli("policy", "show").stdout, route.replace("[smtp.second.example]:587", self.second.hop),
+            f'routes {{ destination: "outside.test" next_hop: "[{netns.HUB}]:{self.world.sink.port}" }}',
+            f'retry {{ waits: "{os.environ.get("FIRST_RETRY", "3s")}" }} in_doubt {{ wait: "1s" }}']))
         self.wait(lambda: len({node.status()["policy_version"] for node in self.world.nodes}) == 1, "the policy")
-        self.world.cluster.wait_spread()
+        self.wait(lambda: all(one["groups_led"] for one in self.node.cli_json("node", "list")["nodes"]),
+                  "all nodes deliver", poll=0.5)
 
     def wait(self, condition, what, poll=0.1):
         return cases.wait_until(condition, 120, lambda: f"{what}:\n{self.node.log_tail(15)}", poll=poll)
@@ -48,7 +53,7 @@ class Providers:
     def send(self, count=6, name="r", domain="far.example"):
         sent = [f"{name}{next(NUMBERS)}@{domain}" for _ in range(count)]
         for recipient, node in zip(sent, itertools.cycle(self.world.nodes)):
-            with self.world.smtp(None, node, bulk_world.TRUSTED) as client:
+            with smtplib.SMTP(node.address, 25, "client.test", cases.HANG_SECONDS) as client:
                 client.sendmail("app@outside.test", [recipient], b"Subject: x\r\n\r\nx\r\n")
         return sent
 
@@ -76,7 +81,7 @@ def a_refused_recipient_stays_with_the_first(two):
     expect("fallback: " in two.node.cli("route", "test", "example.net").stdout, "the fallback is tested")
     two.first.answers = {"RCPT": lambda session: "550 5.1.1 No such user" if "gone" in session.last["RCPT"] else None}
     two.send(3, "gone")
-    two.world.wait_for("app@outside.test", 3)
+    two.wait(lambda: sum("app@outside.test" in one.recipients for one in two.world.sink.records()) >= 3, "the bounces")
     two.first.answers = {"RCPT": "554 5.7.1 Relay access denied"}
     denied = two.send(1)
     two.wait(lambda: len(two.first.said(f"RCPT TO:<{denied[0].upper()}")) > 4, "it is retried there")
@@ -139,7 +144,8 @@ def a_dot_that_a_crash_left_unanswered_waits_for_the_first(two):
     held = []
     two.first.answers = {"DOT": lambda session: held.append(session.last["EHLO"]) or scripted_smtp.SILENCE}
     doubtful = two.send(1)
-    sender = two.world.nodes[int(two.wait(lambda: held, "the dot")[0].removesuffix(".test")[-1]) - 1]
+    two.wait(lambda: held, "the dot")
+    sender = next(node for node in two.world.nodes if held[0].endswith(node.name))
     sender.kill()
     two.first.close()
     sender.start()
@@ -165,7 +171,7 @@ def mail_returns_while_the_fallback_is_down(two):
 
 
 def a_primary_has_a_second_host(two):
-    with scripted_smtp.Host() as first, scripted_smtp.Host() as second:
+    with scripted_smtp.Host(netns.HUB) as first, scripted_smtp.Host(netns.HUB) as second:
         command = guide.block(PAGE, "hosted add").replace("[mail1.customer.example]", first.hop)
         two.node.cli(*shlex.split(command.replace("[mail2.customer.example]", second.hop))[1:])
         two.wait_explained("customer.example", "hosted domain")
@@ -178,6 +184,7 @@ def a_primary_has_a_second_host(two):
 
 def main():
     counter = cases.from_arguments(__doc__)
+    netns.require()
     with contextlib.ExitStack() as stack:
         two = Providers(stack)
         for case in (a_refused_recipient_stays_with_the_first, an_unreachable_provider,

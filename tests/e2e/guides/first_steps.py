@@ -6,7 +6,6 @@ HOLDFAST_TRANSCRIPT=1 prints each command and its output.
 import base64
 import contextlib
 import os
-import pathlib
 import pty
 import re
 import subprocess
@@ -64,8 +63,8 @@ class Reader:
 
     def command(self, script: str) -> list[str]:
         return ["setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups", "env", "-i", "-C", str(self.clone),
-                f"PATH={os.defpath}", f"HOME={self.clone}", f"SSL_CERT_FILE={self.certificate}", "bash", "--norc", "-ec",
-                f"{guide.block(PAGE, 'export PATH').splitlines()[0]}\n{script}"]
+                f"PATH={os.defpath}", f"HOME={self.clone}", f"SSL_CERT_FILE={self.certificate}",
+                "bash", "--norc", "-ec", f"{guide.block(PAGE, 'export PATH').splitlines()[0]}\n{script}"]
 
     def run(self, script: str, typed: str = "") -> str:
         run = subprocess.run(self.command(script), input=typed, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
@@ -125,7 +124,8 @@ def the_page_leads_to_signed_mail_at_a_provider(reader: Reader) -> None:
         reader.follow("swaks")
         taken = wait_until(lambda: provider.taken, HANG_SECONDS, lambda: node.text)
         expect(b"DKIM-Signature:" in taken[0].content, f"{taken}")
-        expect_equal(base64.b64decode(provider.said("AUTH")[-1].split()[2]), b"\0apikey\0the provider's password", "AUTH")
+        login = base64.b64decode(provider.said("AUTH")[-1].split()[2])
+        expect_equal(login, b"\0apikey\0the provider's password", "AUTH")
         reader.follow("services {")
         expect("level=error" not in node.text, node.text)
     with reader.start() as node:

@@ -16,7 +16,9 @@ import cases
 import certs
 import guide
 import harness
+import installed
 import mailings
+import netns
 import scripted_smtp
 from bulk_world import PASSWORD, SECONDS, SENDER, TRUSTED, USER
 from cases import expect, expect_equal, wait_until
@@ -30,6 +32,21 @@ COMMON = (f'trusted_networks: ["{PRINTER}", "{STAGING}", "127.0.0.1"] relay_doma
 REST = (b"Date: Thu, 31 Dec 2026 10:00:00 +0000\r\nMessage-ID: <scan@printer>\r\n"
         b"subject:\t odd \r\n  fold\r\n\r\nX-Mailer: x\r\n")
 OLD_PORT = harness.free_port()
+
+
+class World(bulk_world.World):
+    """With the node that `holdfast setup` makes."""
+
+    def _start_nodes(self, stack):
+        site = stack.enter_context(installed.Site(local=True, domain=bulk_world.DOMAIN))
+        node = site.setup(*site.tls, "--submission", "--api-address", "127.0.0.1:7025", name=site.shared_name)
+        node.api_port, node.options.routes = 7025, {"*": f"[127.0.0.1]:{self.sink.port}"}
+        node.options.policy_extra = self._options.policy_extra
+        node.apply_policy()
+        self.nodes, self.zone = [node], site.zone
+
+    def smtp_port(self, _node, user):
+        return 587 if user else 25
 
 
 def recipe(*words):
@@ -190,7 +207,8 @@ def reports_pass_a_provider_that_refuses_the_null_sender(world):
     answers = {"MAIL": lambda session: "501 Invalid MAIL FROM address" if "<>" in session.last["MAIL"] else None,
                "RCPT": lambda session: "550 5.1.1 No such user" if "gone" in session.last["RCPT"] else None}
     with scripted_smtp.Host(answers=answers) as provider:
-        world.node.apply_policy(routes={"*": provider.hop})
+        world.node.apply_policy(routes={"*": provider.hop},
+                                policy_extra=world.node.options.policy_extra + 'retry { waits: ["1s", "2s"] }')
         send(world, TRUSTED, SENDER, ["gone@far.example"])
         wait_until(lambda: len(provider.said("MAIL FROM:<>")) > 1, SECONDS, "the DSN is refused and retried")
         send(world, TRUSTED, SENDER, ["here@far.example"])  # It shows that the provider works.
@@ -218,6 +236,10 @@ def one_address_has_its_own_route(world):
 
 
 def old_devices_log_in_only_where_allowed(world):
+    listener = re.sub(r'"\S+:2587"', f'"127.0.0.1:{OLD_PORT}"', recipe("plaintext_auth_from"))
+    exported = world.node.cli("export").stdout
+    world.node.cli("apply", "-", input_text=exported.replace("\nservices {", f"\nservices {{\n{listener}"))
+    expect("127.0.0.1:25" in world.node.listening(), "port 25 was closed")
     warnings.filterwarnings("ignore", category=DeprecationWarning)
     old = certs.client_context()
     old.minimum_version = old.maximum_version = ssl.TLSVersion.TLSv1
@@ -236,7 +258,7 @@ def old_devices_log_in_only_where_allowed(world):
         finally:
             client.close()
     tries = [(OLD_PORT, PRINTER, None), (OLD_PORT, PRINTER, old), (OLD_PORT, UNTRUSTED, None),
-             (world.node.smtp_port, PRINTER, None), (world.node.smtp_port, PRINTER, old)]
+             (587, PRINTER, None), (587, PRINTER, old)]
     expect_equal([logs_in(*one) for one in tries], [True, True, False, False, False], "logins")
     findings = world.node.cli("doctor", check=False).stdout
     expect("plaintext_auth_from" in findings and "allow_legacy_tls" in findings, findings)
@@ -244,8 +266,8 @@ def old_devices_log_in_only_where_allowed(world):
 
 def main():
     counter = cases.from_arguments(__doc__)
-    listener = recipe("plaintext_auth_from").replace("127.0.0.10:2587", f"127.0.0.1:{OLD_PORT}")
-    with bulk_world.World(policy=COMMON, node_extra=f'hostname: "relay.shop.example"\n{listener}') as world:
+    netns.require()
+    with World(policy=COMMON) as world:
         for case in (a_printers_mail_leaves_as_the_mailbox, every_way_in_is_rewritten_but_no_untrusted_mail,
                      staging_reaches_no_customer, a_repeat_is_recognized_by_its_original_addresses,
                      a_failed_copy_is_a_dead_letter_and_no_bounce, links_in_copies_do_not_unsubscribe_the_recipient,

@@ -142,9 +142,12 @@ class World:
             response = connection.getresponse()
             return Answer(response.status, response.headers, response.read())
 
+    def smtp_port(self, node, _user):
+        return node.smtp_port
+
     def smtp(self, user=USER, node=None, source="127.0.0.1"):
         """An smtplib client after STARTTLS, logged in unless `user` is None."""
-        client = smtplib.SMTP("127.0.0.1", (node or self.node).smtp_port, local_hostname="client.test",
+        client = smtplib.SMTP("127.0.0.1", self.smtp_port(node or self.node, user), local_hostname="client.test",
                               timeout=SECONDS, source_address=(source, 0))
         client.starttls(context=certs.client_context())
         client.ehlo()

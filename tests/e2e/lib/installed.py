@@ -170,17 +170,19 @@ class Site(contextlib.ExitStack):
         self.enter_context(dns_responder.Responder(self.zone, netns.HUB, 53))
         self.certificate, key = certs.self_signed(self.home, self.shared_name, more_names=tuple(hosts)[:-1])
         self.tls = ("--tls-file", str(self.certificate), str(key))
-        self._environment = {"SSL_CERT_FILE": str(self.certificate), **(environment or {})}
+        self.environment = {"SSL_CERT_FILE": str(self.certificate), **(environment or {})}
 
-    def add_machine(self) -> Machine:
+    def add_machine(self, name: str = "") -> Machine:
         """With the programs, and nothing else."""
         number = len(self.nodes) + 1
         place = ("127.0.0.1", ()) if self._local else (self.links.host(number).address, self.links.host(number).enter)
-        self.nodes.append(self.enter_context(Machine(f"relay{number}.{self._domain}", *place, self._environment)))
+        name = name or f"relay{number}.{self._domain}"
+        self.nodes.append(self.enter_context(Machine(name, *place, self.environment)))
         return self.nodes[-1]
 
-    def setup(self, *options: str, role: str = "smarthost", postmaster: str = "admin@example.org") -> Machine:
-        node = self.add_machine()
+    def setup(self, *options: str, role: str = "smarthost", postmaster: str = "admin@example.org",
+              name: str = "") -> Machine:
+        node = self.add_machine(name)
         node.cli("setup", "--role", role, "--hostname", node.name, "--postmaster", postmaster, *options, "--yes")
         return node
 
