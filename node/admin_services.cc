@@ -31,6 +31,7 @@
 #include "node/replication/peers/member_ports.h"
 #include "node/replication/records/stored_secret.h"
 #include "node/runtime/cluster/cluster_gauges.h"
+#include "node/security/acme/acme_records.h"
 #include "proto/admin.pb.h"
 
 namespace holdfast::node {
@@ -61,8 +62,12 @@ absl::Status AdminServices::BindConsole(HttpSources sources, const smtp::TlsSour
   };
   HttpListenerOptions options = MonitorListenerOptions(console.address, settings_.admin);
   options.proxy_from = console.proxy_from;
-  auto pages = bridge_.AddTo(MakeMonitorPages(std::move(sources)),
-                             WebSite::Of(settings_, /*is_console=*/true));
+  WebSite site = WebSite::Of(settings_, /*is_console=*/true);
+  site.is_shared_name = [this](const std::string& name) {
+    return answers_.load() &&
+           std::ranges::count(AcmeAccountOf(*node_.records->Current()).shared_names(), name) > 0;
+  };
+  auto pages = bridge_.AddTo(MakeMonitorPages(std::move(sources)), std::move(site));
   HOLDFAST_RETURN_IF_ERROR(BindHttp("console", options, std::move(pages), tls));
   const smtp::Endpoint bound = listeners_.back().server->bound();
   const bool has_name = tls != nullptr && !settings_.hostname.starts_with('[');
@@ -327,8 +332,8 @@ void AdminServices::AddServices() {
   questions_context_ =
       node_.shutdown.Make<ThreadContext>(StopPhase::kAdmin, "hf-questions", kQuestionsMax);
   AddDiagnosticServices({node_.env(), *queue_, *node_.relay, *node_.host, *node_.store, node_.room,
-                         *questions_context_, node_.dkim_keys, settings_.storage.compress_bodies,
-                         node_.history.history(), node_.history.rejections()},
+                         *questions_context_, node_.dkim_keys, settings_, node_.history.history(),
+                         node_.history.rejections()},
                         &services_);
   services_.push_back(MakeDebugService({node_.env(), node_.watches}, node_.room.gate()));
   for (auto& service : node_.domains->Services()) services_.push_back(std::move(service));

@@ -111,7 +111,7 @@ void Reload(Node& node, const NodeSettings& running, const std::string& running_
   if (config_file.empty()) return;
   node.CheckPolicyFile();
   FileText file = ReadConfigFile(config_file);
-  file.text = WithSavedSettings(file.text);
+  file.text = WithSavedSettings(file.text, config_file);
   const ConfigResult<NodeSettings> config =
       ReadNodeConfig(file.text, {.to_run = true, .memory_limit_bytes = running.memory_limit_bytes});
   if (!file.problems.empty() || !config.ok()) {

@@ -125,8 +125,9 @@ int RunTrial(const std::string& text, const std::string& config_file) {
 }
 
 // Adds the cluster's settings to `text`, and returns its name for messages.
-std::string AddSavedSettings(const std::string& config_file, std::string& text) {
-  const std::string own = std::exchange(text, holdfast::node::WithSavedSettings(text));
+std::string AddSavedSettings(const std::string& config_file, bool check, std::string& text) {
+  if (check) std::fputs(holdfast::node::SavedSettingsWarnings(text, config_file).c_str(), stderr);
+  const std::string own = std::exchange(text, holdfast::node::WithSavedSettings(text, config_file));
   return (config_file.empty() ? "(defaults)" : config_file) +
          (text == own ? "" : " (with the cluster's services)");
 }
@@ -167,7 +168,7 @@ int main(int argc, char** argv) {
     const auto trial = holdfast::node::TakeTrialSettings(file.text);
     if (trial) return RunTrial(*trial, config_file);
   }
-  const std::string name = AddSavedSettings(config_file, file.text);
+  const std::string name = AddSavedSettings(config_file, check, file.text);
   const auto config = holdfast::node::ReadNodeConfig(
       file.text, {.to_run = !check,
                   .memory_limit_bytes = holdfast::node::ReadMemoryLimit(),

@@ -9,12 +9,16 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "proto/members.pb.h"
 
 namespace holdfast::node {
 
 inline constexpr uint32_t kMemberSettingsLevel = 5;
+// From this level on, `setup` and `grow` leave ports to the cluster, a listener may have the
+// address "*:PORT", and a node without a supervisor stores its settings for the next start.
+inline constexpr uint32_t kClusterPortsLevel = 6;
 
 // The top-level fields that a node file sets, by name, each in canonical text format.
 using NodeFields = std::map<std::string, std::string>;
@@ -24,6 +28,8 @@ std::optional<NodeFields> NodeFieldsOf(const std::string& text);
 std::string NodeFieldsText(const NodeFields& fields);
 // Only the fields of config::Services.
 NodeFields ServiceFieldsOf(const std::string& text);
+// The same as canonical text.
+std::string ServicesIn(const std::string& text);
 // Those and the hostname: all that MemberSettings can change.
 NodeFields MemberFieldsOf(const std::string& text);
 std::string HostnameIn(const std::string& text);
@@ -31,6 +37,29 @@ std::string HostnameIn(const std::string& text);
 // The node file that is in effect. A field of `node_file` wins unless it has its adopted value.
 // Returns `node_file` itself if nothing changes, or if it does not parse.
 std::string WithMemberSettings(const std::string& node_file, const admin::MemberSettings& settings);
+
+// Whether a listener or an ACME address is "*:PORT", which needs kClusterPortsLevel.
+bool HasDualStackListener(const std::string& services);
+
+// A field of a node file that wins against a different one of the cluster's services.
+struct ServiceOverride {
+  std::string field;
+  std::vector<std::string> closed;  // The cluster's addresses that the node file's do not cover.
+};
+std::vector<ServiceOverride> OverridesOf(const std::string& node_file,
+                                         const admin::MemberSettings& settings);
+// Names the closed addresses and the remedy. Empty if there are none.
+std::string ClosedPortsText(const std::string& node_file, const admin::MemberSettings& settings);
+
+// The path of the copy of a node's services (node/config/saved_settings.h), if it has a node file.
+std::string ServicesCopyPath(const std::string& config_file);
+// `node_file` with the ports and the name that the node last ran with, according to that copy.
+std::string WithServicesCopy(const std::string& node_file, const std::string& copy);
+
+// The services and the name that a node runs with, or has stored for its next start.
+inline const std::string& SettledFieldsOf(const admin::MemberReport& report) {
+  return report.has_next() ? report.next() : report.running();
+}
 
 // These return an empty message if the list has none for the node.
 const admin::MemberSettings& SettingsOfMember(const admin::MemberListResponse& list, uint64_t id);

@@ -49,6 +49,7 @@ struct Problem {
     kLogBlocked,
     kBackupFails,
     kUnappliedPolicy,
+    kPortClosed,
     kNodeCertificate,
     kOther,
     kNodeSilent,

@@ -1,5 +1,5 @@
 // node/config/dual_stack.h
-// The address "*:PORT" of the HTTP API and the console: one socket for all IPv4 and IPv6 addresses.
+// The address "*:PORT", which stands for all IPv4 and IPv6 addresses.
 // Threads: pure.
 #pragma once
 
@@ -11,6 +11,15 @@ namespace holdfast::node {
 
 // As SocketAddress::ip.
 inline constexpr const char* kDualStackIp = "*";
+
+// As SocketAddress::Parse(), and also "*:PORT".
+inline std::optional<SocketAddress> ParseListenAddress(
+    const std::string& text, std::optional<uint16_t> default_port = std::nullopt) {
+  if (!text.starts_with("*:")) return SocketAddress::Parse(text, default_port);
+  std::optional<SocketAddress> address = SocketAddress::Parse("0.0.0.0" + text.substr(1));
+  if (address) address->ip = kDualStackIp;
+  return address;
+}
 
 // The ordinary addresses that `address` occupies.
 inline std::vector<SocketAddress> ExpandDualStack(const SocketAddress& address) {

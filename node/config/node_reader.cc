@@ -239,6 +239,11 @@ class NodeReader {
     return address;
   }
 
+  std::optional<SocketAddress> ReadListenAddress(const ConfigScope& scope) {
+    const auto address = ParseListenAddress(scope.Has("address") ? scope.Text("address") : "");
+    return address ? address : ReadAddress(scope, "address");
+  }
+
   void ReadListeners() {
     const int count = root_.CountOf("listeners");
     for (int i = 0; i < count; ++i) {
@@ -254,14 +259,16 @@ class NodeReader {
           scope.Problem("tls", "TLS needs a certificate; add tls { certificate_file key_file }");
         }
       }
-      const std::optional<SocketAddress> address = ReadAddress(scope, "address");
+      const std::optional<SocketAddress> address = ReadListenAddress(scope);
       if (!address) continue;
-      listener.address = *address;
+      listener.address = ExpandDualStack(*address).front();
       ReadListenerProxies(scope, &listener);
       if (IsReachable(listener) && !reachable_listener_) reachable_listener_ = i;
       CheckListenerAccess(scope, listener);
-      Occupy(scope, "address", *address, "listener");
-      settings_.listeners.push_back(std::move(listener));
+      for (const SocketAddress& one : ExpandDualStack(*address)) {
+        Occupy(scope, "address", one, "listener");
+        settings_.listeners.emplace_back(listener).address = one;
+      }
     }
     if (count == 0) {
       occupied_.emplace_back("listener", settings_.listeners.emplace_back().address);
@@ -386,14 +393,7 @@ class NodeReader {
                         std::string_view credentials, HttpEndpointSettings* endpoint) {
     endpoint->proxy_from = ReadProxyFrom(scope);
     if (scope.Has("tls")) endpoint->tls = ReadServerTls(scope.Nested("tls"));
-    const std::string text = scope.Has("address") ? scope.Text("address") : "";
-    std::optional<SocketAddress> address;
-    if (text.starts_with("*:")) address = SocketAddress::Parse("0.0.0.0" + text.substr(1));
-    if (address) {
-      address->ip = kDualStackIp;
-    } else {
-      address = ReadAddress(scope, "address");
-    }
+    const std::optional<SocketAddress> address = ReadListenAddress(scope);
     if (!address) return;
     endpoint->address = *address;
     for (const SocketAddress& one : ExpandDualStack(*address)) Occupy(scope, "address", one, name);
@@ -409,9 +409,11 @@ class NodeReader {
   void ReadAcmeAddresses() {
     for (int i = 0; i < root_.CountOf("acme_addresses"); ++i) {
       const std::string text = root_.Text("acme_addresses", i);
-      if (const std::optional<SocketAddress> address = SocketAddress::Parse(text, 80)) {
-        Occupy(root_, "acme_addresses", *address, "acme_addresses", i);
-        settings_.acme_addresses.push_back(*address);
+      if (const std::optional<SocketAddress> address = ParseListenAddress(text, 80)) {
+        for (const SocketAddress& one : ExpandDualStack(*address)) {
+          Occupy(root_, "acme_addresses", one, "acme_addresses", i);
+          settings_.acme_addresses.push_back(one);
+        }
       } else {
         root_.ProblemAt("acme_addresses", i,
                         format("`{}` is not a valid address; expected an IP address and a port, "

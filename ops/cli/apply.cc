@@ -274,6 +274,7 @@ class ApplyRun {
 
   bool ChangeMembers(const MemberPlan& plan, const RestartLease& lease) {
     for (const std::string& one : plan.overrides) report_.add_overrides(one);
+    for (const std::string& one : plan.notes) session_.err() << "note: " << Shown(one) << '\n';
     for (const std::string& one : plan.unreported) {
       session_.err() << format(
           "note: {} is skipped, because it has not reported its services yet\n", Shown(one));

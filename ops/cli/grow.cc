@@ -201,9 +201,14 @@ class Growth {
     });
   }
 
+  std::string NodeFileInEffect() const {
+    return node::WithMemberSettings(files_.node_file,
+                                    node::SettingsOfMember(settings_, self_.node_id));
+  }
+
   bool ReadLocalFiles() {
     if (!session_.ReadFile(request_.config, &files_.node_file) || !CanBeWritten()) return false;
-    if (!HasOldBuild()) files_.tls_files = ReadTlsFilesOf(files_.node_file);
+    if (!HasOldBuild()) files_.tls_files = ReadTlsFilesOf(NodeFileInEffect());
     const std::string authority = AdminAuthorityFileOf(files_.node_file);
     return IsNodeFileOf(session_, request_.config, cluster_.node_id()) &&
            (authority.empty() || session_.ReadFile(authority, &files_.admin_authority));
@@ -470,12 +475,12 @@ class Growth {
       session_.err() << "note: --admin-port applies only to a single node; new nodes get this "
                         "member's admin port\n";
     }
-    for (const std::string& setting : SettingsNotCopied(files_.node_file)) {
+    for (const std::string& setting : SettingsNotCopied(NodeFileInEffect())) {
       session_.err() << format("note: not copied, because it is specific to the machine: {}\n",
                                Shown(setting));
     }
     if (std::ranges::all_of(fresh_, &NewNode::store_only)) return;
-    const NodeFacts facts = FactsOf(files_.node_file).value_or(NodeFacts());
+    const NodeFacts facts = FactsOf(NodeFileInEffect()).value_or(NodeFacts());
     for (const std::string& file : facts.tls_files) {
       if (file.starts_with('/') && files_.tls_files.contains(file)) continue;
       session_.err() << format("note: a new node needs {}, which cannot be copied\n", Shown(file));

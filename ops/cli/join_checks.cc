@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "node/common/cluster_health.h"
+#include "node/common/member_settings.h"
 #include "node/common/peer_reach.h"
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
@@ -43,7 +44,11 @@ connect 2>/dev/null || { sleep 2; connect; })sh";
 
 node::ConfigResult<node::NodeSettings> BundledSettings(const admin::Bundle& bundle) {
   // The node file is the last file.
-  return node::ReadNodeConfig(bundle.files().rbegin()->text(), {.check_files = false});
+  std::string text = bundle.files().rbegin()->text();
+  for (const admin::BundledFile& file : bundle.files()) {
+    if (file.name() == kBundledServices) text = node::WithServicesCopy(text, file.text());
+  }
+  return node::ReadNodeConfig(text, {.check_files = false});
 }
 
 std::vector<std::string> PortProblems(const node::NodeSettings& settings) {

@@ -10,6 +10,7 @@
 #include "node/common/cluster_health.h"
 #include "node/common/member_settings.h"
 #include "node/common/peer_reach.h"
+#include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/remote_node.h"
 #include "proto/maintenance.grpc.pb.h"
 #include "proto/members.grpc.pb.h"
@@ -162,6 +163,18 @@ absl::Status ChangeMember(Session& session, const MemberStep& step, const Restar
   session.AllowSeconds(session.options().timeout_seconds);
   if (SetMembers(session, request).ok()) return status;
   return Annotate(status, "the change stays stored, and may still take effect");
+}
+
+void WarnOfClosedPorts(Session& session) {
+  ClusterState state;
+  if (!AwaitMembers(session, /*seconds=*/0, state, [] { return std::string(); }).ok()) return;
+  for (const admin::ClusterNode& one : state.cluster.nodes()) {
+    const std::string text =
+        node::ClosedPortsText(node::ReportOfMember(state.members, one.node_id()).file(),
+                              node::SettingsOfMember(state.members, one.node_id()));
+    if (text.empty()) continue;
+    session.err() << Shown(format("warning: {}: {}", MemberHostname(one), text)) << '\n';
+  }
 }
 
 }  // namespace holdfast::cli

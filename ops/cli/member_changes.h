@@ -30,4 +30,7 @@ absl::Status ChangeMember(Session& session, const MemberStep& step, const Restar
 // Waits until all running nodes have reported their services, which a new one may not have yet.
 absl::Status AwaitMemberReports(Session& session);
 
+// Prints a warning for each member whose node file closes a port of the cluster.
+void WarnOfClosedPorts(Session& session);
+
 }  // namespace holdfast::cli

@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "node/common/new_file.h"
+#include "node/config/saved_settings.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/bundle.h"
@@ -39,7 +40,7 @@ bool IsSameBundle(Session& session, const std::string& path, const admin::Bundle
     return TextOf(*there, file) == TextOf(wanted, file);
   };
   if (there.ok() && is_equal(kAuthorityFile) && is_equal("secrets.key") &&
-      is_equal("node.textproto")) {
+      is_equal("node.textproto") && is_equal(kBundledServices)) {
     return true;
   }
   session.Fail(format(
@@ -239,8 +240,11 @@ absl::StatusOr<admin::Bundle> MakeBundle(const MemberFiles& files, const NewNode
     Add(bundle, kAdminAuthorityFile, files.admin_authority, false);
   if (!files.secrets_key.empty() && !node.store_only)
     Add(bundle, "secrets.key", files.secrets_key, true);
+  if (node.has_services_copy)
+    Add(bundle, kBundledServices, node::ServicesCopyText(node_file), false);
   // Last, because its presence means that the set is complete.
-  Add(bundle, "node.textproto", node_file, false);
+  Add(bundle, "node.textproto", node.has_services_copy ? WithoutServices(node_file) : node_file,
+      false);
   for (const config::TlsFiles& pair : PublicTlsOf(node_file)) {
     if (!files.tls_files.contains(pair.certificate_file()) ||
         !files.tls_files.contains(pair.key_file()))

@@ -26,11 +26,11 @@ void ChooseServices(const admin::MemberListResponse& members, uint64_t replaced,
                     NewNode& fresh) {
   const admin::MemberReport& old = node::ReportOfMember(members, replaced);
   if (old.node_id() != 0 && !old.store_only()) {
-    fresh.inherited = old.running();
+    fresh.inherited = node::SettledFieldsOf(old);
   } else if (members.has_services()) {
     fresh.inherited = members.services();
   } else if (node::SettingsOfMember(members, pattern).has_services()) {
-    fresh.inherited = node::ReportOfMember(members, pattern).running();
+    fresh.inherited = node::SettledFieldsOf(node::ReportOfMember(members, pattern));
   }
 }
 
@@ -73,6 +73,9 @@ absl::StatusOr<NewNode> CompleteNewNode(const std::string& text, uint64_t replac
       InheritAddresses(node::SettingsOfMember(members, node.node_id()), fresh);
   }
   ChooseServices(members, replaces, cluster.node_id(), fresh);
+  fresh.has_services_copy =
+      cluster.feature_level() >= node::kClusterPortsLevel &&
+      (members.has_services() || node::SettingsOfMember(members, cluster.node_id()).has_services());
   if (lacks_id) {
     HOLDFAST_ASSIGN_OR_RETURN(fresh.node_id, AnnouncedId(fresh, replaces, cluster, members));
   }
@@ -124,8 +127,8 @@ void AddJoinSettings(const admin::MemberListResponse& members, const NewNode& fr
   settings.set_hostname(fresh.host);
   if (!fresh.peer.empty()) settings.set_peer_address(fresh.address());
   settings.mutable_source_addresses()->Assign(fresh.sources.begin(), fresh.sources.end());
-  if (!members.has_services()) return;
-  settings.set_services(node::NodeFieldsText(node::ServiceFieldsOf(node_file)));
+  if (!members.has_services() || fresh.has_services_copy) return;
+  settings.set_services(node::ServicesIn(node_file));
   settings.set_adopted(settings.services());
 }
 

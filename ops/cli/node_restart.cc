@@ -12,6 +12,7 @@
 #include "node/common/new_file.h"
 #include "node/common/version.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/member_changes.h"
 #include "ops/cli/members.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/remote_node.h"

@@ -86,10 +86,7 @@ admin::PolicyCheckResponse CheckClusterFile(const std::string& text) {
   admin::PolicyCheckResponse response = CheckOffline(file.policy_in_place());
   AddPolicyProblems(file.problems(), response.mutable_problems());
   if (!file.problems().empty()) return response;
-  ClusterState no_nodes;
-  no_nodes.cluster.set_feature_level(UINT32_MAX);
-  AddPolicyProblems(PlanMemberSettings(file, no_nodes, /*adopt=*/true, /*force=*/true).problems,
-                    response.mutable_problems());
+  AddPolicyProblems(ServiceProblems(file), response.mutable_problems());
   return response;
 }
 

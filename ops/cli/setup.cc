@@ -1,16 +1,13 @@
 // `holdfast setup`: configures and starts the first node and tests delivery, or sets up a further
 // node from its bundle.
+#include <absl/time/time.h>
 #include <fmt/ranges.h>
-#include <grp.h>
 #include <netdb.h>
-#include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <array>
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
 #include <istream>
 #include <memory>
@@ -20,15 +17,17 @@
 #include "base/text.h"
 #include "node/common/member_settings.h"
 #include "node/common/new_file.h"
+#include "node/config/config_reader.h"
+#include "node/config/saved_settings.h"
 #include "ops/cli/commands.h"
-#include "ops/cli/formats/config_settings.h"
 #include "ops/cli/join_checks.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup/bundle.h"
 #include "ops/cli/setup/grow_plan.h"
-#include "ops/cli/setup/secrets_key.h"
+#include "ops/cli/setup/member_options.h"
 #include "ops/cli/setup/setup_plan.h"
+#include "ops/cli/setup_files.h"
 #include "ops/cli/setup_member.h"
 #include "ops/cli/setup_restore.h"
 #include "ops/cli/setup_services.h"
@@ -40,12 +39,7 @@ namespace {
 using Stub = admin::Admin::Stub;
 
 constexpr double kSetupSeconds = 300;
-constexpr const char* kUser = "holdfast";
-constexpr mode_t kDirectoryMode = 0750;
 constexpr std::string_view kNodeFile = "node.textproto";
-constexpr std::string_view kApplyAdvice =
-    "While it runs at feature level 5, `setup` takes --trust, --next-hop, --listen and the service "
-    "options, without the others. See also `holdfast apply --help`";
 
 struct SetupRequest {
   SetupAnswers answers;
@@ -60,7 +54,6 @@ struct SetupRequest {
   bool test_mail = false;
 
   std::string config() const { return format("{}/{}", answers.directory, kNodeFile); }
-  std::string policy() const { return answers.directory + "/policy.textproto"; }
 };
 
 // The machine's fully qualified name, such as "relay.example.com"; empty if it has none.
@@ -76,59 +69,6 @@ std::string OwnName() {
   return ReadHostname(full).ok() ? full : "";
 }
 
-// For installations without the package. The node's user gets read access.
-absl::Status MakeNodeDirectory(const std::string& path) {
-  HOLDFAST_RETURN_IF_ERROR(MakeDirectory(path));
-  const group* const own = getgrnam(kUser);
-  struct stat made {};
-  // Permissions that differ from MakeDirectory()'s were set on purpose and are kept.
-  const bool is_ours = stat(path.c_str(), &made) == 0 && made.st_uid == 0 && made.st_gid == 0 &&
-                       (made.st_mode & 0777) == 0700;
-  if (geteuid() != 0 || own == nullptr || !is_ours) return absl::OkStatus();
-  if (chown(path.c_str(), 0, own->gr_gid) == 0 && chmod(path.c_str(), kDirectoryMode) == 0) {
-    return absl::OkStatus();
-  }
-  return MakeStatus(absl::StatusCode::kUnavailable, "cannot give the node read access to {}", path);
-}
-
-// Checked before any question is asked.
-absl::Status CheckMayWrite(const std::string& directory) {
-  std::string place = directory;
-  if (access(place.c_str(), F_OK) != 0 && errno == ENOENT) {
-    place = std::filesystem::absolute(directory).lexically_normal().parent_path().string();
-  }
-  if (access(place.c_str(), W_OK | X_OK) == 0) return absl::OkStatus();
-  return MakeStatus(absl::StatusCode::kFailedPrecondition, "cannot write to {}: {}{}", place,
-                    std::strerror(errno), geteuid() == 0 ? "" : "; run the command as root");
-}
-
-// A file that `setup` generates.
-struct GeneratedFile {
-  std::string path;
-  std::string existing;      // Empty: there is no file yet.
-  std::string appended;      // The end of `existing`, which is kept and is not an edit.
-  std::string text;          // For the current answers.
-  ConfigSettings requested;  // The settings that result from the options of this run.
-  ConfigSettings missing;    // Those of them that `existing` lacks.
-  ConfigSettings dropped;    // The settings of `existing` that `text` lacks.
-  bool differs = false;      // `existing` has other settings than `text`.
-
-  std::string head() const { return existing.substr(0, existing.size() - appended.size()); }
-  bool edited() const { return !existing.empty() && !IsUntouched(head()); }
-
-  // `baseline` is the text without the options of this run.
-  void Plan(const std::string& generated, const std::string& baseline,
-            std::optional<ConfigSettings> (*parse)(std::string_view)) {
-    text = edited() ? existing : Signed(generated) + appended;
-    const ConfigSettings all = parse(generated).value_or(ConfigSettings());
-    const ConfigSettings present = parse(head()).value_or(ConfigSettings());
-    requested = SettingsWithout(all, parse(baseline).value_or(ConfigSettings()));
-    missing = SettingsWithout(requested, present);
-    dropped = SettingsWithout(present, all);
-    differs = !existing.empty() && SettingsDistance(all, present) != 0;
-  }
-};
-
 class Setup {
  public:
   Setup(Session& session, SetupRequest request)
@@ -137,7 +77,8 @@ class Setup {
         request_(std::move(request)),
         member_(steps_),
         services_(steps_, request_.services),
-        restore_(steps_, request_.backup, request_.secrets_key) {}
+        restore_(steps_, request_.backup, request_.secrets_key),
+        files_(steps_, services_, restore_) {}
 
   void Run() {
     Work();
@@ -146,63 +87,185 @@ class Setup {
 
  private:
   void Work() {
-    if (!restore_.Prepare()) return;
-    const SetupAnswers given = request_.answers;
-    const bool written = request_.bundle.empty() ? WriteFiles() : Unpack();
-    std::string node_file = node_.text;
-    if (!written || (node_file.empty() && !session_.ReadFile(request_.config(), &node_file)))
-      return;
-    const std::string in_effect = member_.InEffect(node_file);
+    if (!request_.bundle.empty()) return JoinWithBundle();
+    if (!session_.Check(ReadGivenAnswers(request_.answers))) return;
+    given_ = request_.answers;
+    if (!restore_.Prepare() || !files_.Read(given_.directory)) return;
+    const std::string& existing = files_.node().existing;
+    if (!existing.empty() && !restore_.CheckOwnNode(SecretsKeyFileOf(existing))) return;
+    if (HasAnswers() && !files_.CheckKey()) return;
+    // Only a running node knows what is in effect. But it may need --listen in order to start.
+    const bool runs = FindRunningNode(session_, files_.InEffect()) ||
+                      (HasStore(existing) && CanStartNode(request_.config()) && !request_.dry_run &&
+                       (given_.listen.empty() || !files_.HasPorts()));
+    if (runs ? ChangeRunningNode() : SetUpStoppedNode()) Finish();
+  }
+
+  bool HasAnswers() const { return Remark(given_) != Remark(SetupAnswers()); }
+
+  static bool HasStore(const std::string& node_file) {
+    return !node_file.empty() && FileExists(node::DataDirectoryIn(node_file) + "/store");
+  }
+
+  bool Refuse(std::string_view reason) {
+    session_.Fail(format("nothing was changed, because {}", reason));
+    return false;
+  }
+
+  // Also for a node that runs already. False: none runs.
+  bool Start(const std::string& in_effect) {
     const absl::StatusOr<NodeFacts> facts = FactsOf(in_effect);
-    if (!session_.Check(facts.status())) return;
-    if (!restore_.InstallKeys(SecretsKeyFileOf(node_file))) return;
+    if (!session_.Check(facts.status())) return false;
     if (facts->socket.starts_with('/')) session_.options().socket = facts->socket;
-    CheckName(steps_, facts->hostname);
-    const bool was_running = session_.NodeAnswers();
+    CheckName(steps_, given_.hostname.empty() ? facts->hostname : given_.hostname);
+    return StartNode(steps_, request_.config(), *facts);
+  }
+
+  bool PlanFiles(SetupFiles::Scope scope) {
+    return files_.Plan(request_.answers, scope, [this] { return AskForSettings(); });
+  }
+
+  bool SetUpStoppedNode() {
+    const bool has_ports = files_.HasPorts();
+    if (!services_.Prepare(/*node_runs=*/false) || !PlanFiles({.ports = has_ports}) ||
+        (!has_ports && !files_.PlanServices(given_)))
+      return false;
+    const GeneratedFile& file = files_.node();
+    const bool has_store = HasStore(file.text);
+    const bool needs_cluster =
+        has_store &&
+        (!given_.trusted.empty() || !given_.next_hop.empty() || files_.changes_services() ||
+         (files_.policy().differs && !files_.policy().edited()));
+    if (needs_cluster && !file.existing.empty()) {
+      return Refuse(
+          "the node is stopped, and these settings are in its store. Start it, and run this "
+          "command "
+          "again. If it cannot start, ports in its node file override those of the cluster");
+    }
+    if (!files_.Write() || !restore_.InstallKeys(SecretsKeyFileOf(file.text))) return false;
+    if (!Start(files_.InEffect())) {
+      SayWhatRemains();
+      if (needs_cluster)
+        session_.Fail(
+            "not finished: the data directory has earlier settings. When the node runs, run this "
+            "command again");
+      return false;
+    }
+    if (!member_.Read(file.text, file.path)) return false;
+    return !has_store || !restore_.empty() ||
+           (services_.Prepare(/*node_runs=*/true) &&
+            member_.Change(given_, services_, std::nullopt));
+  }
+
+  // Another role, and a backup MX that still has relay_domains, need a whole new policy.
+  bool NeedsWholePolicy() const {
+    SetupAnswers first;
+    Recall(files_.node().existing, first);
+    const std::string& policy = member_.policy();
+    if (first.role.empty()) first.role = IsBackupMxPolicy(policy) ? "backup-mx" : "smarthost";
+    if (!given_.role.empty() && given_.role != first.role) return true;
+    return HasAnswers() && HasRelayDomain(policy) && HasGeneratedPolicy();
+  }
+
+  // Whether the options that the node file remembers describe the policy in effect.
+  bool HasGeneratedPolicy() const {
+    const std::string file = node::ReadConfigFile(files_.policy().path).text;
+    return !files_.node().edited() && IsUntouched(file) &&
+           file == SplitPolicy(member_.policy()).rest;
+  }
+
+  bool ChangeRunningNode() {
+    const GeneratedFile& file = files_.node();
+    if (!Start(files_.InEffect()) || !restore_.CheckRunningNode() ||
+        !services_.Prepare(/*node_runs=*/true) || !member_.Read(file.existing, file.path))
+      return false;
+    const std::string data_dir = node::DataDirectoryIn(file.existing);
+    std::error_code error;
+    if (!given_.data_dir.empty() && given_.data_dir != data_dir &&
+        !std::filesystem::equivalent(given_.data_dir, data_dir, error))
+      return Refuse("the node runs with the data directory " + data_dir);
+    const bool is_whole = restore_.empty() && NeedsWholePolicy();
+    if (is_whole && !HasGeneratedPolicy())
+      return Refuse(
+          "another --role would revert the changes since the installation; use `holdfast apply`");
+    const bool in_file =
+        !member_.HoldsPorts() &&
+        (!given_.listen.empty() || !given_.trusted.empty() || !given_.hostname.empty() ||
+         is_whole || services_.options().concern_node_file());
+    const bool writes = is_whole || in_file;
+    if (writes && !PlanFiles({.node_runs = true, .ports = in_file, .policy = is_whole}))
+      return false;
+    std::optional<std::string> policy;
+    if (is_whole) policy = files_.policy().text + SplitPolicy(member_.policy()).marked;
+    if (!restore_.empty()) policy = member_.policy();  // The backup's replaces it.
+    if (!member_.Change(given_, services_, policy)) return false;
+    adds_domains_ = policy.has_value();
+    if ((writes && !files_.Write()) || !restore_.InstallKeys(SecretsKeyFileOf(file.text)))
+      return false;
+    if (member_.changed_ports() || (in_file && file.text != file.existing))
+      SayOtherNodes(NodeIdOf(file.text));
+    return !(in_file || file.differs) || RestartForNodeFile();
+  }
+
+  // The file's time also reveals a change by an earlier run that was interrupted.
+  bool RestartForNodeFile() {
+    const GeneratedFile& file = files_.node();
+    admin::StatusResponse status;
+    if (!session_.Call(&Stub::Status, admin::StatusRequest(), &status)) return false;
+    const absl::Time started = absl::FromUnixSeconds(status.started().seconds()) +
+                               absl::Nanoseconds(status.started().nanos());
+    struct stat entry {};
+    if (file.text == file.existing &&
+        (stat(file.path.c_str(), &entry) != 0 || absl::TimeFromTimespec(entry.st_mtim) <= started))
+      return true;
+    awaits_start_ = !CanStartNode(file.path);
+    if (awaits_start_ || !steps_.BeginChange("Node", "restart")) return true;
+    if (!RestartThisNode(session_, "holdfastd", file.path)) return false;
+    steps_.Say("Node", "restarted with the new node file");
+    return true;
+  }
+
+  void Finish() {
+    const std::string in_effect = member_.InEffect(files_.node().text);
     SetupAnswers all = request_.answers;
-    Recall(node_file, all);
-    const bool is_backup = all.role == "backup-mx" && request_.bundle.empty();
-    if (!StartNode(steps_, request_.config(), *facts)) {
-      return SayWhatRemains(all, is_backup);
+    Recall(files_.node().text, all);
+    const bool awaits_start = awaits_start_ || member_.awaits_start();
+    if (!restore_.Restore() ||
+        (all.role == "backup-mx" &&
+         !AddBackupDomains(steps_, all, adds_domains_ ? given_ : SetupAnswers())) ||
+        !services_.Enable(request_.config(), in_effect, awaits_start) || request_.dry_run)
+      return;
+    RunTests(FactsOf(awaits_start ? member_.RanWith() : in_effect).value_or(NodeFacts()));
+    if (!services_.options().empty())
+      steps_.Say("Next", "`holdfast doctor` checks DNS and all nodes");
+    if (awaits_start)
+      steps_.Say("Node", "has a change stored for its next start; restart holdfastd", /*ok=*/false);
+  }
+
+  void JoinWithBundle() {
+    std::string node_file;
+    if (!Unpack() || !session_.ReadFile(request_.config(), &node_file)) return;
+    if (FileExists(node::ServicesCopyPath(request_.config())) &&
+        !session_.Check(ProvideServicesCopy(node_file, request_.config())))
+      return;
+    if (!Start(WithLocalSettings(node_file, request_.config())))
+      return steps_.Say("Next", "when all new nodes run, `holdfast doctor` checks the cluster");
+    steps_.Say("Cluster", "`holdfast cluster status` shows the progress");
+    if (request_.bundle != "-") {
+      steps_.Say("Bundle",
+                 "delete it here and where it was created, because it contains private keys: rm " +
+                     request_.bundle);
     }
-    if (!request_.bundle.empty()) {
-      steps_.Say("Cluster", "`holdfast cluster status` shows the progress");
-      if (request_.bundle != "-") {
-        steps_.Say(
-            "Bundle",
-            format(
-                "delete it here and where it was created, because it contains private keys: rm {}",
-                request_.bundle));
-      }
-      return CheckAfterJoining(steps_);
-    }
-    const bool regenerated = was_running && node_.differs && !node_.edited();
-    const ServiceOptions& services = services_.options();
-    if (request_.dry_run && node_file != node_.existing && services.concern_node_file())
-      steps_.BeginChange("Node", "restart");
-    if (regenerated || services_changed_ || services.concern_node_file())
-      SayOtherNodes(facts->node_id);
-    // The backup's policy replaces the generated one.
-    if ((restore_.empty() ? UpdateClusterPolicy() : restore_.Restore()) &&
-        (!is_backup || AddBackupDomains(steps_, all, given)) &&
-        services_.Enable(request_.config(), in_effect) && !request_.dry_run) {
-      RunTests(*facts);
-      if (!services.empty()) steps_.Say("Next", "`holdfast doctor` checks DNS and all nodes");
-    }
-    if (regenerated && !services.concern_node_file()) {
-      steps_.Say("Node file",
-                 request_.dry_run ? "would need `holdfast node restart`"
-                                  : "Not in effect yet. Run `holdfast node restart`.",
-                 /*ok=*/false);
-    }
+    CheckAfterJoining(steps_);
   }
 
   // For a node that was not started.
-  void SayWhatRemains(const SetupAnswers& all, bool is_backup) {
+  void SayWhatRemains() {
     if (request_.dry_run)
       return steps_.Say("Next", "further steps cannot be checked, because no node is ready");
     constexpr const char* kAgain = "Not in effect yet. When the node runs, run this command again.";
-    if (is_backup && all.hosted_domains && !policy_.text.empty()) {
+    const SetupAnswers& all = request_.answers;
+    if (all.role == "backup-mx" && all.hosted_domains) {
       steps_.Say("Domain",
                  all.relay_meanwhile
                      ? "Recipient verification and backscatter protection are not in effect "
@@ -210,16 +273,8 @@ class Setup {
                      : kAgain,
                  /*ok=*/false);
     }
-    if (!request_.bundle.empty())
-      steps_.Say("Next", "when all new nodes run, `holdfast doctor` checks the cluster");
     if (!restore_.empty()) steps_.Say("Restore", kAgain, /*ok=*/false);
     if (!services_.options().empty()) steps_.Say("Services", kAgain, /*ok=*/false);
-    if (PolicyFileChanged()) {
-      steps_.Say("Policy",
-                 format("Not in effect yet. When the node runs, run `holdfast policy apply {}`.",
-                        policy_.path),
-                 /*ok=*/false);
-    }
   }
 
   void SayOtherNodes(uint64_t node_id) {
@@ -236,8 +291,8 @@ class Setup {
         "Other nodes",
         format(
             "ports change only on this node; the policy, certificates and keys apply to all. {} {}",
-            node_.differs ? "Check the listeners in the node files of"
-                          : "Give the same TLS and port options to `holdfast setup` on",
+            member_.HoldsPorts() ? "`holdfast apply` also changes those of"
+                                 : "Check the listeners in the node files of",
             fmt::join(others, ", ")),
         /*ok=*/false);
   }
@@ -276,8 +331,15 @@ class Setup {
     return answer.starts_with('y') || answer.starts_with('Y');
   }
 
-  void AskForSettings() {
+  bool AskForSettings() {
     SetupAnswers& answers = request_.answers;
+    // A node from a bundle does not know the options of the first node.
+    if (ParseMemberFile(files_.node().existing).value_or(config::NodeConfig()).cluster().join() &&
+        !MayAsk() && answers.postmaster.empty()) {
+      return Refuse(
+          "this node has its settings from the cluster. It takes these options while it runs, from "
+          "feature level 5 on. See also `holdfast apply --help`");
+    }
     AskFor(&answers.role, "Role:  1 smarthost  2 backup MX  3 bulk mail", "1", ReadRole);
     AskFor(&answers.hostname, "Fully qualified host name:", OwnName(), ReadHostname);
     AskFor(&answers.postmaster,
@@ -287,165 +349,6 @@ class Setup {
       std::string domain;
       AskFor(&domain, "Domain to be a backup MX for:", "", ReadDomain);
       if (!domain.empty()) answers.domains = {domain};
-    }
-  }
-
-  bool WriteFiles() {
-    SetupAnswers& answers = request_.answers;
-    const SetupAnswers given = answers;
-    node_.path = request_.config();
-    policy_.path = request_.policy();
-    if (!ReadExisting(node_)) return false;
-    if (!node_.existing.empty() && !restore_.CheckOwnNode(SecretsKeyFileOf(node_.existing)))
-      return false;
-    if (RecordsLatestOptions()) node_.appended = AppendedText(node_.existing);
-    const bool node_runs = FindRunningNode(session_, node_.existing);
-    if (node_runs && !restore_.CheckRunningNode()) return false;
-    if (!services_.Prepare(node_runs)) return false;
-    if (node_runs) member_.Read(node_.existing);
-    if (restore_.empty() && member_.Handles(given)) return ChangeInCluster();
-    // Recorded only where it opens port 25, because a changed node file means a restart.
-    SetupAnswers known = answers;
-    Recall(node_.existing, known);
-    if (!node_.edited() && known.listen.empty() && known.trusted.empty()) {
-      answers.return_domain = services_.options().return_domain;
-    }
-    if (FileExists(node_.path) && Remark(answers) == Remark(SetupAnswers())) return KeepFiles();
-    if (!session_.Check(CheckMayWrite(answers.directory)) || !ReadExisting(policy_)) return false;
-    Recall(node_.existing, answers);
-    if (!HasOwnAnswers()) return false;
-    if (getpwnam(kUser) != nullptr && geteuid() == 0) answers.user = kUser;
-    answers.recipient_delimiter =
-        node_.existing.empty() ||
-        policy_.existing.find("\nrecipient_delimiter:") != std::string::npos;
-    ChooseDomainKind(answers, node_runs);
-    answers.ipv6 = ListensOnIpv6();
-    const SetupAnswers baseline = AnswersWithout(answers, given);
-    AskForSettings();
-    if (!session_.Check(ReadAnswers(answers))) return false;
-    policy_.Plan(PolicyText(answers), PolicyText(baseline), PolicySettingsOf);
-    node_.Plan(NodeFileText(answers), NodeFileText(baseline), NodeSettingsOf);
-    const bool policy_fits = CanHoldOptions(policy_);
-    if (!CanHoldOptions(node_) || !policy_fits) return false;
-    if (!services_.ExtendNodeFile(node_.existing, node_.text) || !OwnsServices()) return false;
-    const std::string key = answers.directory + "/secrets.key";
-    if (!FileExists(key) && node_.existing.find(key) != std::string::npos) {
-      session_.Fail(
-          format("{} is missing, and a new key could not decrypt the node's secrets. Restore it "
-                 "from a copy with `holdfast secret key add`, or "
-                 "start over with `holdfast secret key create`",
-                 key));
-      return false;
-    }
-    if (!FileExists(key)) steps_.BeginChange("Settings", "create " + key);
-    if (request_.dry_run) return Write(policy_) && Write(node_);
-    // The node file is written last: its presence means that the set is complete.
-    return session_.Check(MakeNodeDirectory(answers.directory)) && restore_.InstallKeys(key) &&
-           (FileExists(key) || session_.Check(CreateSecretsKey(key))) && Write(policy_) &&
-           Write(node_);
-  }
-
-  bool ChangeInCluster() {
-    const std::string before = member_.InEffect(node_.existing);
-    if (!member_.Change(request_.answers, services_)) return false;
-    services_changed_ = member_.InEffect(node_.existing) != before;
-    return true;
-  }
-
-  // A node from a bundle does not know the options of the first node.
-  bool HasOwnAnswers() {
-    const bool has_joined =
-        ParseMemberFile(node_.existing).value_or(config::NodeConfig()).cluster().join();
-    if (!has_joined || MayAsk() || !request_.answers.postmaster.empty()) return true;
-    session_.Fail(
-        format("nothing was changed, because this node has its settings from the cluster. {}",
-               kApplyAdvice));
-    return false;
-  }
-
-  // An edit would make the outdated services of the node file override those of the cluster.
-  bool OwnsServices() {
-    if (!member_.has_services() ||
-        node::ServiceFieldsOf(node_.text) == node::ServiceFieldsOf(node_.existing))
-      return true;
-    session_.Fail(
-        format("nothing was changed, because this node has its services from the cluster. {}",
-               kApplyAdvice));
-    return false;
-  }
-
-  // After `cluster grow`, versions up to 0.3.0 put new options only into the policy file.
-  bool RecordsLatestOptions() const {
-    std::error_code ignored;
-    return AppendedText(node_.existing).starts_with(kServiceHeading) ||
-           std::filesystem::last_write_time(policy_.path, ignored) <=
-               std::filesystem::last_write_time(node_.path, ignored);
-  }
-
-  // Without an option for the generated settings, only services are added.
-  bool KeepFiles() {
-    node_.text = node_.existing;
-    if (!services_.ExtendNodeFile(node_.existing, node_.text)) return false;
-    if (node_.text != node_.existing) return OwnsServices() && Write(node_);
-    steps_.Say("Settings", format("{} already exists and is kept", node_.path));
-    return true;
-  }
-
-  // Commands of earlier versions, and a port 25 that is already public, stay on IPv4.
-  bool ListensOnIpv6() const {
-    constexpr std::string_view kIpv6 = "\"[::]:25\"";
-    if (node_.head().find(kIpv6) != std::string::npos) return true;
-    return !services_.options().empty() && !node_.edited() &&
-           node_.existing.find("]:25\"") == std::string::npos &&
-           node_.existing.find("\"0.0.0.0:25\"") == std::string::npos && HasIpv6();
-  }
-
-  // The relay_domains of an earlier release, and those of an edited policy, are left as they are.
-  void ChooseDomainKind(SetupAnswers& answers, bool node_runs) {
-    const bool relays = HasRelayDomain(policy_.existing);
-    answers.hosted_domains =
-        answers.recipient_delimiter &&
-        (!relays || policy_.existing.find("\ndomain_profiles {") != std::string::npos);
-    if (node_.existing.empty()) {
-      answers.relay_meanwhile = !CanStartNode(node_.path);
-    } else if (relays) {
-      answers.relay_meanwhile = policy_.edited() || !node_runs;
-    }
-  }
-
-  bool ReadExisting(GeneratedFile& file) {
-    return !FileExists(file.path) || session_.ReadFile(file.path, &file.existing);
-  }
-
-  // Fails with `problem` and the settings that the user has to enter.
-  void FailWithSettings(const std::string& problem, const ConfigSettings& settings) {
-    const std::vector<std::string> lines = SettingLines(settings);
-    if (session_.json()) {
-      steps_.Say("Settings", format("{} {}", problem, fmt::join(lines, " ")), /*ok=*/false);
-    }
-    session_.Fail(problem);
-    for (const std::string& line : lines) session_.err() << "  " << Shown(line) << '\n';
-  }
-
-  // An edited file is never overwritten, so it must have the requested settings already.
-  bool CanHoldOptions(const GeneratedFile& file) {
-    if (!file.edited() || file.missing.empty()) return true;
-    FailWithSettings(format("nothing was changed, because {} was edited. Add or change these "
-                            "settings there, then run this command again:",
-                            file.path),
-                     file.missing);
-    return false;
-  }
-
-  bool Write(const GeneratedFile& file) {
-    if (file.edited() && file.existing == file.text) {
-      steps_.Say("Settings", format("{} was edited and is kept", file.path), /*ok=*/false);
-    } else if (file.existing == file.text) {
-      steps_.Say("Settings", format("{} is unchanged", file.path));
-    } else if (steps_.BeginChange("Settings", "write " + file.path)) {
-      const NewFileOptions options{.replace = true, .keep_rights = true};
-      if (!session_.Check(WriteNewFile(file.path, file.text, options))) return false;
-      steps_.Say("Settings", format("{} written", file.path));
     }
     return true;
   }
@@ -470,45 +373,6 @@ class Setup {
       return false;
     }
     steps_.Say("Settings", format("node {} has its files in {}", bundle->node_id(), directory));
-    return true;
-  }
-
-  bool PolicyFileChanged() const { return policy_.differs && !policy_.edited(); }
-
-  // True if the cluster's policy needs no change by hand; otherwise fails with the change.
-  bool NeedsNoEdit(const ConfigSettings& in_effect, const ConfigSettings& missing) {
-    const ConfigSettings obsolete =
-        policy_.edited()
-            ? ConfigSettings()
-            : SettingsWithout(policy_.dropped, SettingsWithout(policy_.dropped, in_effect));
-    if (missing.empty() && obsolete.empty()) return true;
-    FailWithSettings(format("Not in effect yet: the configuration has changed since `setup` "
-                            "generated it. Run `holdfast policy show > FILE`, {} these settings, "
-                            "and run `holdfast policy apply FILE`:",
-                            missing.empty() ? "remove" : "add or change"),
-                     missing.empty() ? obsolete : missing);
-    return false;
-  }
-
-  // A node reads its policy file only at the first start. The new file is applied only if all is
-  // still as `setup` generated it here; otherwise that would revert later changes. An edited node
-  // file no longer records the options, and a node from a bundle never had them.
-  bool UpdateClusterPolicy() {
-    if (node_.existing.empty() || policy_.text.empty()) return true;
-    admin::PolicyShowResponse current;
-    if (!session_.Call(&Stub::PolicyShow, admin::PolicyShowRequest(), &current)) return false;
-    const ConfigSettings in_effect =
-        PolicySettingsOf(current.policy_text()).value_or(ConfigSettings());
-    const ConfigSettings missing = SettingsWithout(policy_.requested, in_effect);
-    const PolicyParts parts = SplitPolicy(current.policy_text());
-    if (node_.edited() || policy_.edited() || policy_.existing.empty() ||
-        !IsUntouched(parts.rest)) {
-      return NeedsNoEdit(in_effect, missing);
-    }
-    if (missing.empty() && !PolicyFileChanged()) return true;
-    const std::string text = policy_.text + parts.marked;
-    if (!ApplySetupPolicy(steps_, current, text, policy_.path)) return false;
-    if (!request_.dry_run) NoteRemovedSettings(session_, current.policy_text(), text);
     return true;
   }
 
@@ -542,9 +406,10 @@ class Setup {
   SetupMember member_;
   SetupServices services_;
   SetupRestore restore_;
-  GeneratedFile node_;
-  GeneratedFile policy_;
-  bool services_changed_ = false;  // Those that the cluster holds for this node.
+  SetupFiles files_;
+  SetupAnswers given_;         // Only the options of this run.
+  bool adds_domains_ = true;   // False: `member_` has dealt with those in `given_`.
+  bool awaits_start_ = false;  // The node file has changed, and nothing can restart the node.
 };
 
 void AddOptions(CLI::App* setup, SetupRequest& request) {
@@ -604,9 +469,8 @@ void AddSetup(CLI::App& app, Session& session) {
   AddOptions(setup, *request);
   setup->footer(
       "You can run it again with more options: earlier ones are kept, and your edits are never\n"
-      "overwritten. Exit code 1 if an option cannot take effect because of such an edit. The "
-      "options\n"
-      "for TLS and further ports restart a running node.\n"
+      "overwritten. Exit code 1 if an option cannot take effect because of such an edit. A change\n"
+      "of ports restarts a running node; without a supervisor, it is stored for the next start.\n"
       "Examples:\n"
       "  holdfast setup\n"
       "  holdfast setup --role smarthost --hostname relay.example.com --postmaster ops@example.com "

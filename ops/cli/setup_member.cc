@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <set>
 
-#include "base/ascii.h"
 #include "base/text.h"
 #include "base/written_text.h"
 #include "node/common/member_settings.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/member_changes.h"
+#include "ops/cli/members.h"
 #include "ops/cli/pages.h"
 #include "ops/cli/setup/grow_plan.h"
 #include "ops/cli/setup/member_options.h"
@@ -19,129 +19,176 @@
 
 namespace holdfast::cli {
 
-void SetupMember::Read(const std::string& node_file) {
-  admin::ClusterStatusResponse cluster;
-  admin::MemberListResponse members;
-  if (!session_.Ask(&admin::Admin::Stub::ClusterStatus, {}, &cluster).ok() ||
-      cluster.node_id() != NodeIdOf(node_file) ||
-      !session_.Ask(&admin::Members::Stub::MemberList, {}, &members).ok())
-    return;
-  settings_ = node::SettingsOfMember(members, cluster.node_id());
-  settings_.set_node_id(cluster.node_id());
-  report_ = node::ReportOfMember(members, cluster.node_id());
-  if (cluster.feature_level() >= node::kMemberSettingsLevel &&
-      session_.Ask(&admin::Admin::Stub::PolicyShow, {}, &policy_).ok())
-    node_file_ = ReadWrittenText(node_file).text;
+bool SetupMember::Read(const std::string& node_file, const std::string& config) {
+  node_file_ = ReadWrittenText(node_file).text;
+  config_ = config;
+  if (!ReadMembers(session_, &cluster_, &members_)) return false;
+  settings_ = node::SettingsOfMember(members_, cluster_.node_id());
+  settings_.set_node_id(cluster_.node_id());
+  report_ = node::ReportOfMember(members_, cluster_.node_id());
+  awaits_start_ = report_.has_next();
+  return session_.Call(&admin::Admin::Stub::PolicyShow, {}, &policy_);
+}
+
+bool SetupMember::HoldsPorts() const {
+  if (cluster_.feature_level() < node::kMemberSettingsLevel) return false;
+  return cluster_.feature_level() >= node::kClusterPortsLevel || settings_.has_services() ||
+         ParseMemberFile(node_file_).value_or(config::NodeConfig()).cluster().join();
 }
 
 std::string SetupMember::InEffect(const std::string& node_file) const {
-  return node::WithMemberSettings(node_file, settings_);
+  return node::WithMemberSettings(ReadWrittenText(node_file).text, settings_);
 }
 
-bool SetupMember::Handles(SetupAnswers given) const {
-  SetupAnswers earlier;
-  Recall(node_file_, earlier);
-  const std::string all = Remark(given);
-  given.trusted.clear();
-  given.listen.clear();
-  const std::string& policy = policy_.policy_text();
-  // The first node of a backup MX records a new primary in its files while it can.
-  const bool is_first_backup = earlier.role == "backup-mx";
-  if (!is_first_backup && !given.next_hop.empty() && IsBackupMxPolicy(policy))
-    given.domains.clear();
-  const bool is_marked = policy.find(kAnswerMark) != std::string::npos;
-  if (!is_first_backup || (is_marked && !SetupRelayDomains(policy).empty())) given.next_hop.clear();
-  if (node_file_.empty() || Remark(given) != Remark(SetupAnswers())) return false;
-  // With the mark, the options that the first node remembers are out of date.
-  return has_services() ||
-         (all != Remark(given) &&
-          (ParseMemberFile(node_file_).value_or(config::NodeConfig()).cluster().join() ||
-           is_marked));
+std::string SetupMember::RanWith() const {
+  return node::WithServicesCopy(node_file_, report_.running());
+}
+
+bool SetupMember::Accept(const absl::Status& status) {
+  return status.ok() || session_.Check(Annotate(status, "nothing was changed"));
 }
 
 bool SetupMember::ChooseBackupDomains(SetupAnswers& given) {
-  given.next_hop = std::string(Trimmed(given.next_hop));
-  if (given.next_hop.empty() || !IsBackupMxPolicy(policy_.policy_text())) return true;
-  given.postmaster = PostmasterOf(policy_.policy_text());  // The contact of a new domain.
-  for (std::string& domain : given.domains) {
-    if (!session_.Check(ReadDomain(domain))) return false;
+  if (given.next_hop.empty() && given.domains.empty()) return true;
+  if (!IsBackupMxPolicy(policy())) {
+    const auto relays = [this](const std::string& one) { return HasRelayDomain(policy(), one); };
+    return std::ranges::all_of(given.domains, relays) ||
+           Accept(absl::FailedPreconditionError(
+               "--domain needs the role backup-mx; see `holdfast hosted add --help`"));
   }
-  if (given.domains.empty()) given.domains = SetupRelayDomains(policy_.policy_text());
-  if (!given.domains.empty()) return true;
+  if (given.domains.empty()) given.domains = SetupRelayDomains(policy());
+  if (!SetupRelayDomains(policy()).empty()) return true;
+  std::vector<std::string> hosted;
   std::set<std::string> primaries;
   const auto take = [&](const admin::HostedListResponse& page) {
     for (const admin::HostedDomainState& one : page.domains()) {
       if (one.settings().profile() != kSetupProfile) continue;
-      given.domains.push_back(one.settings().domain());
+      hosted.push_back(one.settings().domain());
       primaries.insert(one.settings().primary());
     }
   };
   if (!ForEachPage(session_, &admin::Hosted::Stub::HostedList, admin::HostedListRequest(),
                    TimeLimit::kAllPages, take))
     return false;
+  if (primaries.size() == 1 && primaries.begin()->starts_with('[')) primary_ = *primaries.begin();
+  if (!given.domains.empty()) return true;
+  SetupAnswers first;
+  Recall(node_file_, first);
   // Domains with different primaries may belong to different customers.
-  if (primaries.size() == 1) return true;
+  if (primaries.size() != 1) {
+    std::erase_if(hosted,
+                  [&](const auto& one) { return std::ranges::count(first.domains, one) == 0; });
+  }
+  given.domains = hosted;
+  if (!hosted.empty()) return true;
   session_.Fail(
       "nothing was changed, because the hosted domains have no common primary. Name those for "
       "--next-hop with --domain; see `holdfast hosted list`");
   return false;
 }
 
-MemberStep SetupMember::StepTo(const std::string& node_file) const {
-  MemberStep step;
-  step.before = step.after = settings_;
-  step.after.set_services(node::NodeFieldsText(node::ServiceFieldsOf(node_file)));
-  step.after.set_adopted(node::MemberFieldsOf(settings_.adopted())["hostname"] +
-                         node::NodeFieldsText(node::ServiceFieldsOf(node_file_)));
-  step.after.set_revision(std::max(settings_.revision(), report_.revision()) + 1);
+absl::Status SetupMember::PlanName(const std::string& hostname, MemberStep& step) const {
+  const std::string present = node::HostnameIn(node::SettledFieldsOf(report_));
+  if (hostname.empty() || hostname == present) return absl::OkStatus();
+  if (ParseMemberFile(node_file_).value_or(config::NodeConfig()).has_cluster()) {
+    return MakeStatus(
+        absl::StatusCode::kFailedPrecondition,
+        "--hostname: this node's certificate is for {}; rename it with `renamed_from` "
+        "and `holdfast apply`",
+        present);
+  }
+  step.after.set_hostname(hostname);
+  step.after.set_adopted(node::NodeFieldsText(node::MemberFieldsOf(node_file_)));
+  step.change.add_details("hostname: " + hostname);
   step.restarts = true;
-  DescribeServiceChange(report_.running(), node_file, step.change);
-  return step;
+  return absl::OkStatus();
 }
 
-bool SetupMember::Change(SetupAnswers given, SetupServices& services) {
-  const auto accept = [this](const absl::Status& status) {
-    return status.ok() || session_.Check(Annotate(status, "nothing was changed"));
-  };
-  if (!ChooseBackupDomains(given)) return false;
+bool SetupMember::PlanPorts(SetupAnswers given, SetupServices& services, const std::string& policy,
+                            MemberStep& step) {
   given.return_domain = services.options().return_domain;
   given.ipv6 = !services.options().empty() && HasIpv6();
+  given.dual_stack = cluster_.feature_level() >= node::kClusterPortsLevel;
   SetupAnswers earlier;
   Recall(node_file_, earlier);
   const bool keeps_listener = given.listen.empty() && !earlier.listen.empty();
   const std::string before = InEffect(node_file_);
-  const absl::StatusOr<std::string> policy = PolicyWithAnswers(policy_.policy_text(), given);
   absl::StatusOr<std::string> after =
       NodeFileWithAnswers(before, keeps_listener ? SetupAnswers() : given);
-  if (!accept(policy.status()) || !accept(after.status()) ||
-      !services.ExtendNodeFile(before, *after) ||
-      !accept(CheckPolicyAllowsServices(*policy, before, *after)))
+  if (!Accept(after.status()) || !services.ExtendNodeFile(RanWith(), *after, given.dual_stack) ||
+      !Accept(CheckPolicyAllowsServices(policy, before, *after)))
     return false;
-  MemberPlan plan;
-  const MemberStep& step = plan.steps.emplace_back(StepTo(*after));
+  step.before = step.after = settings_;
+  step.after.set_services(node::ServicesIn(*after));
+  step.after.set_adopted(node::MemberFieldsOf(settings_.adopted())["hostname"] +
+                         node::ServicesIn(node_file_));
+  step.after.set_revision(std::max(settings_.revision(), report_.revision()) + 1);
   // An interrupted run may have stored services that are not in effect yet.
-  const bool restarts = !step.change.details().empty() &&
-                        (*after != before || !given.listen.empty() || !given.trusted.empty() ||
-                         services.options().concern_node_file());
-  RestartLease lease(LockCallsOf(session_));
-  if (restarts && !steps_.dry_run() &&
-      !(accept(lease.Acquire().status()) && accept(CheckMemberPlan(session_, plan))))
+  DescribeServiceChange(node::SettledFieldsOf(report_), *after, step.change);
+  if (step.change.details().empty()) DescribeServiceChange(before, *after, step.change);
+  step.restarts = !step.change.details().empty() &&
+                  (*after != before || !given.listen.empty() || !given.trusted.empty() ||
+                   services.options().concern_node_file());
+  return Accept(PlanName(given.hostname, step));
+}
+
+// Services that every node has are also those of new nodes, and an export has them once.
+bool SetupMember::UpdateCommonServices() {
+  const auto agrees = [this](const admin::ClusterNode& one) {
+    const admin::MemberReport& report = node::ReportOfMember(members_, one.node_id());
+    return one.node_id() == cluster_.node_id() || one.store_only() ||
+           node::ServicesIn(node::SettledFieldsOf(report)) == settings_.services();
+  };
+  if (!members_.has_services() || !std::ranges::all_of(cluster_.nodes(), agrees)) return true;
+  admin::MemberSetRequest request;
+  request.set_services(settings_.services());
+  request.set_reason("holdfast setup");
+  admin::MemberSetResponse response;
+  return session_.Call(&admin::Members::Stub::MemberSet, request, &response);
+}
+
+bool SetupMember::ChangePorts(const MemberStep& step, const RestartLease& lease) {
+  settings_ = step.after;
+  changed_ports_ = true;
+  awaits_start_ = report_.unsupervised() && node::MemberFieldsOf(InEffect(node_file_)) !=
+                                                node::MemberFieldsOf(report_.running());
+  const std::string ports = format("{}", fmt::join(step.change.details(), " "));
+  if (!steps_.BeginChange("Node", (report_.unsupervised() ? "store " : "restart with ") + ports))
+    return true;
+  // Without the copy, `sendmail` would use the outdated port of an older node file.
+  if (const absl::Status made = ProvideServicesCopy(node_file_, config_); !made.ok())
+    steps_.Say("Settings", Message(made), /*ok=*/false);
+  if (!session_.Check(ChangeMember(session_, step, lease, "holdfast setup"))) return false;
+  steps_.Say("Node", (report_.unsupervised() ? "stored " : "restarted with ") + ports);
+  return UpdateCommonServices();
+}
+
+bool SetupMember::Change(SetupAnswers given, SetupServices& services,
+                         const std::optional<std::string>& whole_policy) {
+  if (whole_policy) given.domains.clear();
+  if (!whole_policy && !ChooseBackupDomains(given)) return false;
+  const absl::StatusOr<std::string> text = whole_policy ? absl::StatusOr<std::string>(*whole_policy)
+                                                        : PolicyWithAnswers(policy(), given);
+  MemberPlan plan;
+  MemberStep& step = plan.steps.emplace_back();
+  if (!Accept(text.status()) || (HoldsPorts() && !PlanPorts(given, services, *text, step)))
     return false;
-  if (!given.domains.empty() && !AddBackupDomains(steps_, given, given)) return false;
-  if (*policy != policy_.policy_text()) {
-    if (!ApplySetupPolicy(steps_, policy_, *policy, "policy")) return false;
-    if (!steps_.dry_run()) NoteRemovedSettings(session_, policy_.policy_text(), *policy);
-  } else if (!restarts && given.domains.empty()) {
+  RestartLease lease(LockCallsOf(session_));
+  if (step.restarts && !steps_.dry_run() &&
+      !(Accept(lease.Acquire().status()) && Accept(CheckMemberPlan(session_, plan))))
+    return false;
+  if (!services.ImportCertificate()) return false;
+  SetupAnswers all = given;
+  all.postmaster = PostmasterOf(*text);  // The contact of a new domain.
+  if (all.next_hop.empty()) all.next_hop = primary_;
+  if (!given.domains.empty() && !AddBackupDomains(steps_, all, given)) return false;
+  if (*text != policy()) {
+    if (!ApplySetupPolicy(steps_, policy_, *text, "policy")) return false;
+    if (!steps_.dry_run()) NoteRemovedSettings(session_, policy(), *text);
+  } else if (!step.restarts && given.domains.empty()) {
     steps_.Say("Settings", "those from the cluster are kept");
   }
-  if (!restarts) return true;
-  const std::string ports = format("{}", fmt::join(step.change.details(), " "));
-  if (steps_.BeginChange("Node", "restart with " + ports)) {
-    if (!session_.Check(ChangeMember(session_, step, lease, "holdfast setup"))) return false;
-    steps_.Say("Node", "restarted with " + ports);
-  }
-  settings_ = step.after;
-  return true;
+  return !step.restarts || ChangePorts(step, lease);
 }
 
 }  // namespace holdfast::cli

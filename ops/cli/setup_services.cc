@@ -2,7 +2,6 @@
 
 #include <absl/time/time.h>
 #include <fmt/ranges.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -125,16 +124,18 @@ absl::Status SetupServices::CheckCluster() {
   return PolicyWithServices(policy.policy_text(), options_).status();
 }
 
-bool SetupServices::ExtendNodeFile(const std::string& existing, std::string& text) {
+bool SetupServices::ExtendNodeFile(const std::string& existing, std::string& text,
+                                   bool dual_stack) {
   const absl::StatusOr<std::string> lines = ServiceLines(
-      text, options_, {.ipv6 = HasIpv6(), .stored_certificates = stored_certificates_});
+      text, options_,
+      {.ipv6 = HasIpv6(), .stored_certificates = stored_certificates_, .dual_stack = dual_stack});
   if (!Accept(lines.status())) return false;
   text += *lines;
   if (text == existing) return true;
   const auto next = node::ReadNodeConfig(text, {.check_files = false});
   if (!next.ok()) {
     return Accept(MakeStatus(absl::StatusCode::kInvalidArgument,
-                             "the node file would be invalid: {}", next.problems.front().text));
+                             "the settings would be invalid: {}", next.problems.front().text));
   }
   if (lines->empty()) return true;
   const auto running = node::ReadNodeConfig(existing, {.check_files = false});
@@ -147,10 +148,15 @@ bool SetupServices::ExtendNodeFile(const std::string& existing, std::string& tex
                            Message(bound)));
 }
 
-bool SetupServices::Enable(const std::string& config, const std::string& text) {
+bool SetupServices::Enable(const std::string& config, const std::string& text, bool awaits_start) {
   if (options_.empty()) return true;
   const node::NodeSettings node = node::ReadNodeConfig(text, {.check_files = false}).settings;
-  if (!ImportCertificate() || !RestartIfChanged(config) || !ExtendPolicy()) return false;
+  if (!ImportCertificate() || !ExtendPolicy()) return false;
+  if (options_.acme && awaits_start && !steps_.dry_run()) {
+    session_.Fail(
+        "not finished: ACME needs its port. Restart holdfastd, then run this command again");
+    return false;
+  }
   if (!steps_.dry_run()) SayPorts(node);
   // These do not depend on each other.
   bool ok = !options_.acme || EnableAcme(node.hostname);
@@ -165,34 +171,12 @@ bool SetupServices::Enable(const std::string& config, const std::string& text) {
   return ok;
 }
 
-// The file's time also reveals a change by an earlier run that was interrupted.
-bool SetupServices::RestartIfChanged(const std::string& config) {
-  if (!node_ran_ || !options_.concern_node_file()) return true;
-  admin::StatusResponse status;
-  if (!session_.Call(&admin::Admin::Stub::Status, admin::StatusRequest(), &status)) return false;
-  const absl::Time started = absl::FromUnixSeconds(status.started().seconds()) +
-                             absl::Nanoseconds(status.started().nanos());
-  struct stat file {};
-  if (stat(config.c_str(), &file) != 0 || absl::TimeFromTimespec(file.st_mtim) <= started) {
-    return true;
-  }
-  if (!CanStartNode(config)) {
-    session_.Fail(format(
-        "not finished: {} has changed. Restart holdfastd, then run this command again", config));
-    return false;
-  }
-  if (!steps_.BeginChange("Node", "restart")) return true;
-  if (!RestartThisNode(session_, "holdfastd", config)) return false;
-  steps_.Say("Node", "restarted with the new node file");
-  return true;
-}
-
 bool SetupServices::IsStored(const std::string& sha256) const {
   return std::ranges::count(stored_.certificates(), sha256, &admin::TlsCertificate::sha256) > 0;
 }
 
 bool SetupServices::ImportCertificate() {
-  if (certificate_.files().empty()) return true;
+  if (certificate_.files().empty() || std::exchange(imported_, true)) return true;
   if (steps_.dry_run()) {
     for (const admin::TlsImportRequest::File& file : certificate_.files()) {
       const auto read = ReadCertificates(file.content(), absl::UnixEpoch());
@@ -312,7 +296,9 @@ void SetupServices::SayPorts(const node::NodeSettings& node) {
                                   node.api->address.ToString()));
   }
   if (options_.console && node.console) {
-    const std::string own = format("https://{}:{}/", node.hostname, node.console->address.port);
+    const auto& shared = options_.shared_names;
+    const std::string own = format("https://{}:{}/", shared.empty() ? node.hostname : shared[0],
+                                   node.console->address.port);
     const std::string direct =
         node.console->tls ? own : format("http://{}/", node.console->address.ToString());
     steps_.Say("Console", node.console->url.empty() ? direct : node.console->url);
@@ -326,7 +312,7 @@ void SetupServices::SayPorts(const node::NodeSettings& node) {
   steps_.Say("Return domain",
              receives
                  ? format("{} needs MX and SPF records that name the nodes", options_.return_domain)
-                 : "this node receives no bounces until its node file has a listener with `roles: "
+                 : "this node receives no bounces until it has a listener with `roles: "
                    "MX` on a public address",
              receives);
 }

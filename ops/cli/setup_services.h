@@ -30,19 +30,19 @@ class SetupServices {
   const ServiceOptions& options() const { return options_; }
 
   // Appends the services to `text`, and checks that a node could start with it instead of
-  // `existing`.
-  bool ExtendNodeFile(const std::string& existing, std::string& text);
+  // `existing`. `dual_stack`: as in ServiceEnvironment.
+  bool ExtendNodeFile(const std::string& existing, std::string& text, bool dual_stack = false);
 
-  // Restarts the running node if its node file `config` is newer, and configures the cluster.
-  // `text` is that file with the services that the cluster holds.
-  bool Enable(const std::string& config, const std::string& text);
+  // Call it before the node restarts with new ports. Later calls do nothing.
+  bool ImportCertificate();
+  // Configures the cluster. `text` is the node file `config` with the services that the cluster
+  // holds. `awaits_start`: the node does not run with them yet.
+  bool Enable(const std::string& config, const std::string& text, bool awaits_start);
 
  private:
   bool Accept(const absl::Status& status);
   absl::Status CheckCluster();
-  bool RestartIfChanged(const std::string& config);
   bool IsStored(const std::string& sha256) const;
-  bool ImportCertificate();
   bool AddDkimKey(const std::string& domain);
   bool ExtendPolicy();
   bool EnableAcme(const std::string& hostname);
@@ -54,6 +54,7 @@ class SetupServices {
   admin::TlsImportRequest certificate_;
   admin::TlsListResponse stored_;
   std::string acme_authority_;
+  bool imported_ = false;
   bool node_ran_ = false;
   bool has_admin_port_ = false;
   bool stored_certificates_ = false;

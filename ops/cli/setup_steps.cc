@@ -12,10 +12,14 @@
 #include <set>
 
 #include "base/text.h"
+#include "base/written_text.h"
+#include "node/common/member_settings.h"
 #include "node/common/new_file.h"
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
+#include "node/config/saved_settings.h"
 #include "ops/cli/output/table_print.h"
+#include "ops/cli/setup/grow_plan.h"
 #include "ops/cli/setup/host_names.h"
 #include "ops/cli/setup/node_program.h"
 #include "ops/cli/setup/run_program.h"
@@ -65,8 +69,8 @@ bool HasTlsFiles(Steps& steps, const std::string& config, const NodeFacts& facts
                    facts.hostname),
             /*ok=*/false);
   steps.session().Fail(
-      format("the node was not started, because it needs {} for TLS. Install the files or correct "
-             "their paths in {}, then run this command again",
+      format("the node was not started, because it needs {} for TLS. Install the files or set "
+             "other paths in {}, then run this command again",
              fmt::join(missing, " and "), config));
   return false;
 }
@@ -211,6 +215,17 @@ bool HasIpv6() {
   return probe >= 0;
 }
 
+std::string WithLocalSettings(const std::string& node_file, const std::string& config) {
+  if (node_file.empty()) return "";
+  return node::WithMemberSettings(ReadWrittenText(node_file).text,
+                                  node::SavedSettingsOf(node_file, config));
+}
+
+absl::Status ProvideServicesCopy(const std::string& node_file, const std::string& config) {
+  return node::CreateServicesCopy(config,
+                                  ParseMemberFile(node_file).value_or(config::NodeConfig()).user());
+}
+
 bool FindRunningNode(Session& session, const std::string& node_file) {
   const absl::StatusOr<NodeFacts> facts = FactsOf(node_file);
   if (node_file.empty() || !facts.ok()) return false;
@@ -230,7 +245,7 @@ bool CanStartNode(const std::string& config) {
 bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts) {
   Session& session = steps.session();
   if (session.NodeAnswers()) return AwaitReady(steps, config, facts.node_id);
-  const std::string text = node::ReadConfigFile(config).text;
+  const std::string text = WithLocalSettings(node::ReadConfigFile(config).text, config);
   if (!HasTlsFiles(steps, config, facts)) return false;
   if (!steps.dry_run() && !IsNodeFileRight(config)) {
     session.Fail("the node file has the error shown above");
@@ -246,7 +261,10 @@ bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts) 
   }
   if (!CanStartNode(config)) {
     if (steps.dry_run()) return false;
-    steps.Say("Node", format("not started. Start it with: {} --config {}", NodeProgram(), config),
+    steps.Say("Node",
+              format("not started; its settings are stored for its next start. Start it with: {} "
+                     "--config {}",
+                     NodeProgram(), config),
               /*ok=*/false);
     return false;
   }

@@ -43,6 +43,11 @@ void CheckName(Steps& steps, const std::string& hostname);
 // Whether this machine can listen on "[::]".
 bool HasIpv6();
 
+// The text of the node file `config`, with the settings that are saved on this machine.
+std::string WithLocalSettings(const std::string& node_file, const std::string& config);
+// Creates the copy of its services (node/config/saved_settings.h) if it is missing.
+absl::Status ProvideServicesCopy(const std::string& node_file, const std::string& config);
+
 // Points the session at the node of this node file, and says whether it runs. It waits for one that
 // is starting, as after an interrupted `setup`.
 bool FindRunningNode(Session& session, const std::string& node_file);

@@ -28,6 +28,7 @@
 #include "base/log.h"
 #include "base/status.h"
 #include "base/text.h"
+#include "node/common/member_settings.h"
 #include "ops/sendmail/outbox.h"
 #include "ops/sendmail/spooler.h"
 #include "ops/sendmail/submit_target.h"
@@ -116,8 +117,10 @@ int Run(std::map<std::string, std::string> arguments) {
   if (arguments["--outbox"].empty())
     return Fail(absl::InvalidArgumentError("--outbox DIR is required"));
   // With invalid settings, mail is still accepted and stays spooled until they are fixed.
-  const SubmitTarget target =
-      ReadSubmitTarget(ReadFile(arguments["--settings"]), ReadFile(arguments["--node-file"]));
+  const std::string& config = arguments["--node-file"];
+  const SubmitTarget target = ReadSubmitTarget(
+      ReadFile(arguments["--settings"]),
+      node::WithServicesCopy(ReadFile(config), ReadFile(node::ServicesCopyPath(config))));
   if (!target.mistake.empty()) Log(LogLevel::kError, "settings", {{"reason", target.mistake}});
   const absl::StatusOr<std::unique_ptr<Outbox>> outbox =
       Outbox::Open(arguments["--outbox"], OutboxLimits());

@@ -28,11 +28,12 @@ absl::Status CheckHost(const WebSite& site, std::string_view authority) {
     return !name.empty() && smtp::EqualsIgnoreCase(host, name);
   };
   if (smtp::IpAddress::Parse(host) || is("localhost") || is(site.hostname) ||
-      is(HostOfAuthority(AuthorityOfUrl(site.url)))) {
+      is(HostOfAuthority(AuthorityOfUrl(site.url))) ||
+      (site.is_shared_name && site.is_shared_name(smtp::ToLowerAscii(host)))) {
     return absl::OkStatus();
   }
   return MakeStatus(absl::StatusCode::kPermissionDenied,
-                    "`{}` is not a name of this console; set console.url in the node file to the "
+                    "`{}` is not a name of this console; set console.url to the "
                     "URL that you open",
                     host);
 }
@@ -55,7 +56,7 @@ absl::Status CheckOrigin(const WebSite& site, const HttpHead& head, const ApiReq
   return MakeStatus(
       absl::StatusCode::kPermissionDenied,
       "the origin `{}` is not that of this console; behind a proxy, pass the Host field "
-      "with its port, or set console.url in the node file",
+      "with its port, or set console.url",
       *origin);
 }
 
@@ -75,7 +76,7 @@ absl::StatusOr<WebRequest> CheckWebRequest(const WebSite& site, const HttpHead& 
   if (!site.is_console && !FromThisMachine(visit)) {
     return absl::UnauthenticatedError(
         "http_address has no TLS, and accepts logins only from the node itself; use an SSH tunnel, "
-        "or the address of `console` in the node file");
+        "or the address of `console`");
   }
   HOLDFAST_RETURN_IF_ERROR(CheckHost(site, head.host));
   WebRequest web;

@@ -4,6 +4,7 @@
 // Threads: pure.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,8 @@ struct WebSite {
   std::string hostname;
   std::string url;  // console.url, or empty.
   std::vector<Network> http_proxies;
+  // Whether all nodes share this lower-case name. May be empty.
+  std::function<bool(const std::string&)> is_shared_name = {};
 };
 
 // kUnauthenticated: plain HTTP from another machine. kPermissionDenied: a foreign Host, or, without

@@ -60,6 +60,8 @@ constexpr ProblemTraits kProblemKinds[] = {
      ProblemTarget::NODE, "", "The nightly backup is due and has failed", ""},
     {Problem::kUnappliedPolicy, "unapplied_policy", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "The policy file has an edit that is not in effect", ""},
+    {Problem::kPortClosed, "port_closed", ProblemTraits::kOwnNode, admin::ATTENTION,
+     ProblemTarget::NODE, "", "The node file closes a port of the cluster's services", ""},
     {Problem::kNodeCertificate, "node_certificate", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "A certificate of the node is missing or unusable, or expires soon",
      ""},

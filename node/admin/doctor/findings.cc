@@ -27,6 +27,7 @@ constexpr size_t kProbedAddressesMax = 16;  // Of one name.
 // A day, a change to or from daylight saving time, and the time to write it.
 constexpr absl::Duration kBackupAgeMax = absl::Hours(26);
 constexpr const char* kRestartCommand = "holdfast node restart";
+constexpr const char* kServicesCommand = "holdfast export";
 
 // Something that clients expect of every node behind a shared name.
 struct Offer {
@@ -36,9 +37,9 @@ struct Offer {
 };
 
 constexpr Offer kOffers[] = {
-    {"listener with the role MX", kRestartCommand,
+    {"listener with the role MX", kServicesCommand,
      [](const Port& port) { return port.use() == Port::MX; }},
-    {"listener with the role TRUSTED", kRestartCommand,
+    {"listener with the role TRUSTED", kServicesCommand,
      [](const Port& port) { return port.use() == Port::TRUSTED; }},
     {"listener with the role SUBMISSION", "holdfast setup --submission",
      [](const Port& port) { return port.use() == Port::SUBMISSION; }},
@@ -83,14 +84,13 @@ void CompareTls(const MemberFacts& member, const std::vector<MemberFacts>& membe
       };
       if (other == nullptr || Exposes(member, is_same)) continue;
       const bool submission = use == Port::SUBMISSION;
-      out->Add(
-          NodeSubject(member.id),
-          {submission ? Verdict::kFail : Verdict::kWarn,
-           "TLS",
-           format("port {} offers {}, unlike node {}: set `tls` in the node file", plain.port(),
-                  submission ? "neither STARTTLS nor AUTH" : "no STARTTLS", other->id),
-           {}},
-          kRestartCommand);
+      out->Add(NodeSubject(member.id),
+               {submission ? Verdict::kFail : Verdict::kWarn,
+                "TLS",
+                format("port {} offers {}, unlike node {}: set `tls` in its services", plain.port(),
+                       submission ? "neither STARTTLS nor AUTH" : "no STARTTLS", other->id),
+                {}},
+               kServicesCommand);
       return;
     }
   }
@@ -247,7 +247,7 @@ void DiagnoseDifferences(const std::vector<MemberFacts>& members, Diagnosis* out
           NodeSubject(member.id),
           {Verdict::kWarn,
            "ports",
-           format("it has no {}, unlike node {}: compare their node files", offer.name, other->id),
+           format("it has no {}, unlike node {}: compare their settings", offer.name, other->id),
            {}},
           offer.command);
     }
@@ -260,6 +260,22 @@ void DiagnoseDifferences(const std::vector<MemberFacts>& members, Diagnosis* out
   out->Add("cluster",
            {Verdict::kWarn, "version", "the versions differ: " + absl::StrJoin(texts, "; "), {}},
            "holdfast cluster upgrade --help");
+}
+
+void DiagnoseTrustedNetworks(const PolicySettings& policy, const NodeSettings& settings,
+                             Diagnosis* out) {
+  std::vector<Network> networks = policy.trusted_networks;
+  for (const ClientSettings& one : policy.clients)
+    networks.insert(networks.end(), one.networks.begin(), one.networks.end());
+  std::erase_if(networks, [](const Network& one) { return IsLoopback(one.base); });
+  if (networks.empty()) return;
+  const std::string more = networks.size() > 1 ? format(" and {} more", networks.size() - 1) : "";
+  const std::string text =
+      LoopbackOnlyText(settings, "the trusted network " + networks.front().ToString() + more);
+  if (text.empty()) return;
+  out->Add("cluster",
+           {Verdict::kWarn, "ports", text + "; change the listener with `holdfast apply`", {}},
+           kServicesCommand);
 }
 
 void DiagnoseDeadLinks(const Streams& streams, Diagnosis* out) {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "node/config/settings.h"
 #include "node/config/stream_settings.h"
 #include "node/replication/env/node_health.h"
 #include "node/security/domains/domain_notes.h"
@@ -58,6 +59,9 @@ struct MemberFacts {
 void DiagnoseCluster(const admin::ClusterStatusResponse& cluster, absl::Time now, Diagnosis* out);
 // Nodes that differ in version, ports or TLS.
 void DiagnoseDifferences(const std::vector<MemberFacts>& members, Diagnosis* out);
+// Trusted networks that cannot reach the MX port of this node.
+void DiagnoseTrustedNetworks(const PolicySettings& policy, const NodeSettings& settings,
+                             Diagnosis* out);
 // Call if no member serves the HTTP API.
 void DiagnoseDeadLinks(const Streams& streams, Diagnosis* out);
 void DiagnoseAcme(const admin::AcmeStatusResponse& acme, absl::Time now, Diagnosis* out);

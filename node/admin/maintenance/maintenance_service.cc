@@ -152,7 +152,8 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
   NodeSettings NextSettings() const {
     if (parts_.config_file.empty()) return parts_.settings;
     const FileText file = ReadConfigFile(parts_.config_file);
-    const auto next = ReadNodeConfig(WithSavedSettings(file.text), {.check_files = false});
+    const auto next =
+        ReadNodeConfig(WithSavedSettings(file.text, parts_.config_file), {.check_files = false});
     return file.problems.empty() && next.ok() ? next.settings : parts_.settings;
   }
 

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/log.h"
 #include "base/utf8.h"
 #include "node/admin/maintenance/installed_program.h"
 #include "node/admin/maintenance/member_file.h"
@@ -11,6 +12,7 @@
 #include "node/common/peer_reach.h"
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
+#include "node/config/saved_settings.h"
 #include "node/replication/control/control_state.h"
 
 namespace holdfast::node {
@@ -32,9 +34,15 @@ class MemberDuty {
   void Pass(const DutyPass& pass) {
     const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
     if (restarting_ || !IsActive(*records)) return;
+    if (!StoreFirstServices().ok()) return;  // The next pass tries again.
+    const admin::MemberSettings wanted =
+        StoredSettingsOf(*parts_.record_store.Current(), parts_.self.value());
     DescribeMember(parts_, &report_);
-    Follow(StoredSettingsOf(*records, parts_.self.value()));
+    Follow(wanted);
     if (restarting_) return;
+    if (wanted.has_services() && wanted.revision() <= report_.revision() && report_.error().empty())
+      UpdateCopy();
+    ReportClosedPorts(wanted);
     Answer(MemberRecord<admin::MemberSetRequest>(*records, kCheckRecord));
     if (!Publish(*records).ok()) pass.RunAgainIn(kReportRetry);
   }
@@ -45,7 +53,31 @@ class MemberDuty {
     const bool has_tls = parts_.settings.cluster && parts_.settings.cluster->tls;
     return parts_.has_started && parts_.has_started() && !parts_.health.removed() &&
            parts_.level.agreed() >= kMemberSettingsLevel &&
-           (has_tls || !records.All(kMemberKind).empty());
+           (has_tls || !records.All(kMemberKind).empty() || ReadServicesCopy(parts_.config_file));
+  }
+
+  // The edit fails if this node's records are behind, so the copy never replaces stored services.
+  absl::Status StoreFirstServices() {
+    const uint64_t self = parts_.self.value();
+    RecordEdit edit =
+        parts_.record_store.EditOf(kMemberKind, format("{}{}", kSettingsPrefix, self));
+    const auto first =
+        WithFirstServices(parts_, StoredSettingsOf(*parts_.record_store.Current(), self));
+    if (!first) return absl::OkStatus();
+    edit.open = first->SerializeAsString();
+    return Commit(edit);
+  }
+
+  void UpdateCopy() {
+    const absl::Status status = UpdateServicesCopy(parts_.config_file, report_.running());
+    if (std::exchange(copy_status_, status) != status && !status.ok())
+      Log(LogLevel::kWarn, "services_copy_failed", {{"reason", Message(status)}});
+  }
+
+  // After the node file was corrected, the port stays closed until the next start.
+  void ReportClosedPorts(const admin::MemberSettings& wanted) {
+    const std::string text = ClosedPortsText(report_.file(), wanted);
+    if (!text.empty() || IsInEffect(wanted)) parts_.health.Report({Problem::kPortClosed, "", text});
   }
 
   bool IsInEffect(const admin::MemberSettings& settings) const {
@@ -58,7 +90,7 @@ class MemberDuty {
     const auto next = ReadNodeConfig(WithMemberSettings(OwnNodeFile(parts_), settings));
     if (!next.ok()) return absl::InvalidArgumentError(next.problems.front().text);
     HOLDFAST_RETURN_IF_ERROR(CheckListenAddresses(next.settings, &parts_.settings));
-    return CheckSupervised();
+    return report_.unsupervised() ? absl::OkStatus() : CheckSupervised();
   }
 
   absl::Status CheckOther(const admin::MemberSettings& settings) const {
@@ -84,6 +116,7 @@ class MemberDuty {
     report_.set_revision(revision);
     report_.set_error(MendUtf8(Message(status)));
     report_.clear_waiting();
+    DescribeMember(parts_, &report_);  // The saved settings may have changed.
   }
 
   // After a crash, the records may be older than the saved settings for a moment.
@@ -102,6 +135,8 @@ class MemberDuty {
     }
     if (parts_.clock.SinceBoot() < next_trial_) return;
     if (const absl::Status valid = CheckOwn(wanted); !valid.ok()) return Conclude(revision, valid);
+    if (report_.unsupervised())
+      return Conclude(revision, SaveMemberSettings(parts_.settings.data_dir, wanted));
     const absl::Status restarted = restart_(wanted);
     restarting_ = restarted.ok();
     report_.set_waiting(MendUtf8(Message(restarted)));
@@ -114,6 +149,10 @@ class MemberDuty {
     edit.open = report_.SerializeAsString();
     const RecordRow* const row = records.Find(edit.kind, edit.name);
     if (row != nullptr && RecordStore::OpenPart(*row) == edit.open) return absl::OkStatus();
+    return Commit(edit);
+  }
+
+  absl::Status Commit(const RecordEdit& edit) {
     return parts_.record_store.Change({edit}, {"holdfastd", std::string(kUpkeepVerb), "", ""},
                                       parts_.clock.Now() + kReportTimeout);
   }
@@ -122,6 +161,7 @@ class MemberDuty {
   const TrialRestart restart_;
   admin::MemberReport report_;
   absl::Duration next_trial_ = -absl::InfiniteDuration();
+  absl::Status copy_status_;
   bool restarting_ = false;
 };
 
@@ -135,11 +175,26 @@ void AddMemberDuty(const MaintenanceParts& parts, TrialRestart restart) {
                                                                    parts, std::move(restart)))});
 }
 
+std::optional<admin::MemberSettings> WithFirstServices(const MaintenanceParts& parts,
+                                                       admin::MemberSettings stored) {
+  if (stored.has_services() || !ReadServicesCopy(parts.config_file)) return std::nullopt;
+  stored.set_node_id(parts.self.value());
+  stored.set_revision(stored.revision() + 1);
+  stored.set_services(SavedSettingsOf(OwnNodeFile(parts), parts.config_file).services());
+  return stored;
+}
+
 void DescribeMember(const MaintenanceParts& parts, admin::MemberReport* report) {
   report->set_node_id(parts.self.value());
   report->set_store_only(parts.settings.store_only);
   report->set_file(NodeFieldsText(MemberFieldsOf(OwnNodeFile(parts))));
   report->set_running(NodeFieldsText(MemberFieldsOf(parts.config_text)));
+  report->set_unsupervised(parts.level.agreed() >= kClusterPortsLevel && !CheckSupervised().ok());
+  report->clear_next();
+  if (!report->unsupervised()) return;
+  const admin::MemberSettings saved = ReadMemberFile(parts.settings.data_dir).settings();
+  const std::string next = WithMemberSettings(report->file(), saved);
+  if (saved.revision() != 0 && next != report->running()) report->set_next(next);
 }
 
 }  // namespace holdfast::node

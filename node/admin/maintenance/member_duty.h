@@ -6,6 +6,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "base/status.h"
@@ -18,6 +19,10 @@ namespace holdfast::node {
 using TrialRestart = std::function<absl::Status(const admin::MemberSettings&)>;
 
 void AddMemberDuty(const MaintenanceParts& parts, TrialRestart restart);
+
+// If `stored` has no services, and `setup` has left some for the first start: `stored` with those.
+std::optional<admin::MemberSettings> WithFirstServices(const MaintenanceParts& parts,
+                                                       admin::MemberSettings stored);
 
 // Sets the fields of `report` that describe the node file and the running node.
 void DescribeMember(const MaintenanceParts& parts, admin::MemberReport* report);

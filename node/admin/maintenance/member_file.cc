@@ -1,25 +1,16 @@
 #include "node/admin/maintenance/member_file.h"
 
-#include <google/protobuf/text_format.h>
-
 #include <cstdio>
 
+#include "base/text.h"
 #include "node/common/member_settings.h"
-#include "node/config/settings.h"
+#include "node/config/saved_settings.h"
 #include "node/config/small_file.h"
-#include "proto/config.pb.h"
 
 namespace holdfast::node {
 namespace {
 
-constexpr char kMemberFile[] = "/member";
 constexpr char kTrialFile[] = "/member.trial";
-
-admin::MemberFile MemberFileAt(const std::string& path) {
-  admin::MemberFile file;
-  if (!file.ParseFromString(ReadSmallFile(path).value_or(std::nullopt).value_or(""))) file.Clear();
-  return file;
-}
 
 absl::Status WriteMemberFile(const std::string& path, const admin::MemberSettings& settings,
                              uint64_t tried_revision = 0) {
@@ -27,14 +18,6 @@ absl::Status WriteMemberFile(const std::string& path, const admin::MemberSetting
   *file.mutable_settings() = settings;
   file.set_tried_revision(tried_revision);
   return WriteDurably(path, file.SerializeAsString());
-}
-
-// The node file alone need not be valid, so ReadNodeConfig() cannot tell.
-std::string DataDirectoryIn(const std::string& node_file) {
-  const google::protobuf::LogSilencer silent;
-  config::NodeConfig node;
-  const bool parses = google::protobuf::TextFormat::ParseFromString(node_file, &node);
-  return parses && node.has_data_dir() ? node.data_dir() : NodeSettings().data_dir;
 }
 
 }  // namespace
@@ -54,8 +37,18 @@ absl::Status SaveTrialSettings(const std::string& data_dir, const admin::MemberS
   return WriteMemberFile(data_dir + kTrialFile, settings);
 }
 
-std::string WithSavedSettings(const std::string& node_file) {
-  return WithMemberSettings(node_file, ReadMemberFile(DataDirectoryIn(node_file)).settings());
+std::string SavedSettingsWarnings(const std::string& node_file, const std::string& config_file) {
+  const std::string closed = ClosedPortsText(node_file, SavedSettingsOf(node_file, config_file));
+  std::string lines = closed.empty() ? "" : format("{}: warning: {}\n", config_file, closed);
+  const std::string path = ServicesCopyPath(config_file);
+  const auto copy = ReadSmallFile(path);
+  if (!copy.ok() || !NodeFieldsOf(copy->value_or("")))
+    lines += format("{}: warning: this file is damaged or unreadable, and is ignored\n", path);
+  return lines;
+}
+
+std::string WithSavedSettings(const std::string& node_file, const std::string& config_file) {
+  return WithMemberSettings(node_file, SavedSettingsOf(node_file, config_file));
 }
 
 std::optional<std::string> TakeTrialSettings(const std::string& node_file) {

@@ -18,8 +18,11 @@ admin::MemberFile ReadMemberFile(const std::string& data_dir);
 absl::Status SaveMemberSettings(const std::string& data_dir, const admin::MemberSettings& settings);
 absl::Status SaveTrialSettings(const std::string& data_dir, const admin::MemberSettings& settings);
 
-// The text of a node file, with the settings that are saved in its data directory.
-std::string WithSavedSettings(const std::string& node_file);
+// The lines that `holdfastd --check` prints about closed ports and a damaged copy of the services.
+std::string SavedSettingsWarnings(const std::string& node_file, const std::string& config_file);
+
+// `node_file`, the text of `config_file`, with the settings that are saved on this machine.
+std::string WithSavedSettings(const std::string& node_file, const std::string& config_file);
 // The same with the trial settings, which are deleted; nullopt if there are none.
 std::optional<std::string> TakeTrialSettings(const std::string& node_file);
 

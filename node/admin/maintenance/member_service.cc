@@ -96,6 +96,11 @@ class MemberService final : public AdminMethods<admin::Members> {
     HOLDFAST_RETURN_IF_ERROR(CheckMemberSettings(request.settings()));
     if (request.settings().empty() && !request.has_services())
       return absl::InvalidArgumentError("the request has neither services nor settings");
+    if (parts_.level.agreed() < kClusterPortsLevel &&
+        (HasDualStackListener(request.services()) ||
+         std::ranges::any_of(request.settings(), HasDualStackListener,
+                             &admin::MemberSettings::services)))
+      return absl::FailedPreconditionError("a listener on `*:PORT` needs feature level 6");
     if (request.check_only()) {
       return parts_.record_store.Change({EditWith(kCheckRecord, request)},
                                         {call.Audited(), std::string(kUpkeepVerb), "", ""},
@@ -188,6 +193,11 @@ admin::MemberListResponse ListMembers(const MaintenanceParts& parts) {
     }
   }
   DescribeMember(parts, own);
+  // A command may ask before the duty has stored them.
+  const admin::MemberSettings stored = StoredSettingsOf(*records, parts.self.value());
+  if (stored.node_id() == 0) {
+    if (const auto first = WithFirstServices(parts, stored)) *list.add_settings() = *first;
+  }
   return list;
 }
 

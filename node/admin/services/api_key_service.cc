@@ -84,7 +84,7 @@ class ApiKeyService final : public AdminMethods<admin::ApiKeys> {
     response->set_key(made.key);
     if (parts_.lacks_port()) {
       AddWarning(WithRemedy(absl::FailedPreconditionError(
-                                "the key cannot be used yet, because no node file has `api`"),
+                                "the key cannot be used yet, because no node serves the HTTP API"),
                             {"setup", {}, {{"api"}}}, "; run {} on each node"),
                  response);
     }

@@ -24,11 +24,11 @@ void AddDiagnosticServices(const DiagnosticParts& parts,
       MakeAuditService({parts.relay.control(), parts.clock, fresh, parts.relay.tables().reader()}));
   const MailImport::Parts import{{parts},
                                  [&relay = parts.relay] { return relay.submit().NextQueueId(); },
-                                 parts.compress_bodies,
+                                 parts.settings.storage.compress_bodies,
                                  parts.store.identity().cluster_id};
   services->push_back(MakeContentService({parts, parts.queue, mail, import}));
-  services->push_back(MakeExplainService({parts, parts.queue, explainer, mail, parts.questions},
-                                         parts.room.gate()));
+  services->push_back(MakeExplainService(
+      {parts, parts.queue, explainer, mail, parts.questions, parts.settings}, parts.room.gate()));
 }
 
 }  // namespace holdfast::node

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/context.h"
 #include "node/admin/core/queue_handlers.h"
+#include "node/config/node_settings.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/env/node_env.h"
@@ -34,7 +35,7 @@ struct DiagnosticParts : NodeEnv {
   PeerRoom& room;
   Context& questions;  // See explain_service.h.
   DkimKeys& dkim;
-  bool compress_bodies = true;
+  const NodeSettings& settings;
   History* history = nullptr;  // Null: it is switched off.
   RejectionLog* rejections = nullptr;
 };

@@ -19,6 +19,7 @@
 #include "node/outbound/delivery/mail_trust.h"
 #include "node/outbound/reputation/outcome_rules.h"
 #include "node/replication/env/node_health.h"
+#include "node/replication/peers/member_ports.h"
 #include "proto/explain.grpc.pb.h"
 #include "queue/state/subqueue_rows.h"
 #include "smtp/dkim/dkim_header.h"
@@ -172,6 +173,10 @@ absl::Status ExplainService::Recipient(const AdminCall& call, const admin::Expla
   HOLDFAST_ASSIGN_OR_RETURN(const bool is_accepted,
                             FollowRules(parts_, request, &question, response));
   if (!is_accepted) return absl::OkStatus();
+  if (const auto client = ParseIpAddress(request.client()); client && !IsLoopback(*client)) {
+    const std::string text = LoopbackOnlyText(parts_.settings, request.client());
+    if (!text.empty()) AddLine("ports", text, "", response);
+  }
   if (question.sender) question.from_domain = DomainOf(*question.sender);
   question.user = request.user();
   question.connect = request.connect();

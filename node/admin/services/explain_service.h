@@ -13,6 +13,7 @@
 #include "node/admin/core/queue_handlers.h"
 #include "node/admin/services/route_explainer.h"
 #include "node/admin/services/stored_mail.h"
+#include "node/config/node_settings.h"
 #include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/peers/peer_gate.h"
@@ -29,6 +30,7 @@ struct ExplainServiceParts : NodeEnv {
   RouteExplainer explainer;
   StoredMail mail;
   Context& context;
+  const NodeSettings& settings;
 };
 
 // Also serves requests of peers.

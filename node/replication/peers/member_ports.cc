@@ -1,6 +1,9 @@
 #include "node/replication/peers/member_ports.h"
 
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
+#include <set>
 
 #include "base/text.h"
 #include "node/config/dual_stack.h"
@@ -89,8 +92,23 @@ bool NoMemberServes(PortUse use, const NodeSettings& settings, const Peers& peer
 std::string DeadLinkText(std::string_view stream) {
   return format(
       "the unsubscribe links of the stream {} cannot work, because no node serves the "
-      "HTTP API: add `api` to the node files and restart the nodes",
+      "HTTP API: add `api` to the cluster's services",
       stream);
+}
+
+std::string LoopbackOnlyText(const NodeSettings& settings, std::string_view clients) {
+  std::optional<uint16_t> local;
+  std::set<uint16_t> usable;
+  for (const ListenerSettings& one : settings.listeners) {
+    if (one.ignore_trusted_networks) continue;
+    const bool is_exposed = !one.address.IsLoopback() || !one.proxy_from.empty();
+    if (is_exposed && (one.mx || one.trusted)) return "";
+    if (is_exposed) usable.insert(one.address.port);
+    if (one.mx && !local) local = one.address.port;
+  }
+  if (settings.store_only || !local || usable.contains(*local)) return "";
+  return format("port {} is open only on loopback, so {} can use {}", *local, clients,
+                usable.empty() ? "no port" : "only port " + absl::StrJoin(usable, " or "));
 }
 
 }  // namespace holdfast::node

@@ -31,4 +31,8 @@ bool NoMemberServes(PortUse use, const NodeSettings& settings, const Peers& peer
 // The problem and its remedy, if a stream has an unsubscribe_url and no member serves the API.
 std::string DeadLinkText(std::string_view stream);
 
+// If the MX port is only on loopback: that, and the ports on which trusted `clients` on other
+// machines can relay. Otherwise empty.
+std::string LoopbackOnlyText(const NodeSettings& settings, std::string_view clients);
+
 }  // namespace holdfast::node

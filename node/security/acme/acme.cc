@@ -120,7 +120,7 @@ admin::AcmeStatusResponse Acme::Status() const {
     if (member.store_only || (member.live && member.listens)) continue;
     status.add_warnings(
         format("node {} {}, so challenges that are sent to it fail", member.id,
-               member.live ? "has no `acme_addresses` in its node file" : "is down"));
+               member.live ? "has no `acme_addresses` in its services" : "is down"));
   }
   return status;
 }

@@ -212,8 +212,8 @@ std::string Certificates::MissingWarning() const {
   const bool needs_auth = std::ranges::any_of(settings.listeners, IsForAuth) && parts_.has_users();
   const bool ignores_stored = servers_.empty() && !stored_.All().empty();
   if (!needs_auth && !ignores_stored) return "";
-  return "neither STARTTLS nor SMTP AUTH is offered: add `tls { stored: true }` to the node file, "
-         "and restart the node";
+  return "neither STARTTLS nor SMTP AUTH is offered: add `tls { stored: true }` to the services, "
+         "and run `holdfast apply`";
 }
 
 std::vector<Certificates::Expiry> Certificates::NodeExpiries() const {

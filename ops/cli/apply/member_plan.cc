@@ -9,14 +9,14 @@
 
 #include "base/text.h"
 #include "node/common/member_settings.h"
+#include "node/config/dual_stack.h"
 #include "raft/transport/peer_address.h"
 
 namespace holdfast::cli {
 namespace {
 
-std::string ServicesIn(const std::string& text) {
-  return node::NodeFieldsText(node::ServiceFieldsOf(text));
-}
+using node::ServicesIn;
+using node::SettledFieldsOf;
 
 std::string ServicesText(const config::Services& services) {
   std::string text;
@@ -32,15 +32,6 @@ config::Services ServicesFrom(const std::string& text) {
 
 node::ConfigResult<node::NodeSettings> ReadServices(const std::string& text) {
   return node::ReadNodeConfig(text + "hostname: 'mx.example.com'", {.check_files = false});
-}
-
-std::set<std::string> DifferingServices(const std::string& first, const std::string& second) {
-  node::NodeFields differing;
-  std::ranges::set_symmetric_difference(node::ServiceFieldsOf(first), node::ServiceFieldsOf(second),
-                                        std::inserter(differing, differing.end()));
-  std::set<std::string> names;
-  for (const auto& [name, lines] : differing) names.insert(name);
-  return names;
 }
 
 // One line for each listener, and for each other field.
@@ -87,9 +78,10 @@ class MemberPlanner {
     const config::ClusterFile& want = file_.content();
     for (const admin::ClusterNode& member : state_.cluster.nodes()) PlanMember(member);
     CheckUnmatched();
+    SuggestRenames();
     const std::string services = ServicesText(want.services());
     if (want.has_services() &&
-        (state_.members.has_services() ? services != state_.members.services()
+        (state_.members.has_services() ? services != ServicesIn(state_.members.services())
                                        : sets_services_ || adopt_)) {
       CheckServices(want.services());
       plan_.services = services;
@@ -100,6 +92,18 @@ class MemberPlanner {
               "this needs feature level 5: holdfast cluster raise-level");
     }
     return plan_;
+  }
+
+  std::vector<node::ConfigProblem> CheckAlone() {
+    const auto check = [this](const config::Services& services) {
+      CheckServices(services);
+      if (file_.content().has_policy()) CheckPolicy(services, "", ServicesText(services));
+    };
+    if (file_.content().has_services()) check(file_.content().services());
+    for (const config::MemberEntry& entry : file_.content().members()) {
+      if (entry.has_services()) check(entry.services());
+    }
+    return plan_.problems;
   }
 
  private:
@@ -130,11 +134,45 @@ class MemberPlanner {
     }
   }
 
+  // A new name beside a member that the file omits is usually that member.
+  void SuggestRenames() {
+    for (const config::MemberEntry& entry : file_.content().members()) {
+      if (taken_.contains(&entry) || !entry.renamed_from().empty()) continue;
+      for (const admin::ClusterNode* const member : omitted_) {
+        const std::string advice = format("to rename {0} to {1}, add `renamed_from: \"{0}\"`",
+                                          MemberHostname(*member), entry.hostname());
+        const auto own = PeerParts(PeerAddressOf(*member, state_.cluster, state_.members));
+        if (!entry.peer_address().empty() && PeerParts(entry.peer_address(), own.port) == own) {
+          Problem(entry, "hostname", "a member already has this peer address; " + advice);
+        } else if (omitted_.size() == 1) {
+          plan_.notes.push_back(advice);
+        }
+      }
+    }
+  }
+
+  // Release 0.5.0 wrote such a URL. One with another port belongs to a proxy.
+  void CheckConsoleUrl(const config::Services& services, const std::string& before) {
+    const auto old = ServicesFrom(before).console();
+    const auto from = node::ParseListenAddress(old.address());
+    const auto to = node::ParseListenAddress(services.console().address());
+    if (force_ || !plan_.problems.empty() || !from || !to || from->port == to->port ||
+        services.console().url() != old.url() || !old.url().ends_with(format(":{}/", from->port)))
+      return;
+    Problem(services, "console",
+            format("`url` still has the port {}; delete or change it, or use --force", from->port));
+  }
+
   void CheckServices(const config::Services& services) {
     if (!checked_.insert(&services).second) return;
     const std::string text = ServicesText(services);
     if (text.empty() && !force_)
       Problem(services, "", "an empty block closes all ports; leave it out, or use --force");
+    if (state_.cluster.feature_level() < node::kClusterPortsLevel &&
+        node::HasDualStackListener(text)) {
+      Problem(services, "",
+              "a listener on `*:PORT` needs feature level 6: holdfast cluster raise-level");
+    }
     for (const auto& problem : ReadServices(text).problems) {
       const auto [field, index] = FieldAtLine(text, problem.line);
       plan_.problems.push_back(file_.At(services, field, problem.text, index));
@@ -154,7 +192,8 @@ class MemberPlanner {
                     MemberStep& step) {
     const std::string wanted = ServicesText(services);
     const bool is_settled = report.revision() >= step.before.revision() && report.error().empty();
-    const bool differs = wanted != ServicesIn(report.running());
+    const std::string current = ServicesIn(SettledFieldsOf(report));
+    const bool differs = wanted != current;
     if (differs) CheckServices(services);
     if (!differs && is_settled && !adopt_) return;
     admin::MemberSettings next = step.after;
@@ -163,16 +202,20 @@ class MemberPlanner {
       next.set_adopted(node::MemberFieldsOf(next.adopted())["hostname"] +
                        ServicesIn(report.file()));
     const std::string effective = node::WithMemberSettings(report.file(), next);
-    for (const std::string& name : DifferingServices(effective, wanted)) {
-      plan_.overrides.push_back(format("{}: {}", step.change.name(), name));
+    for (const node::ServiceOverride& one : node::OverridesOf(report.file(), next)) {
+      plan_.overrides.push_back(format("{}: {}", step.change.name(), one.field));
+      if (one.closed.empty()) continue;
+      plan_.notes.push_back(format("the node file of {} keeps {} closed", step.change.name(),
+                                   fmt::join(one.closed, ", ")));
     }
-    const bool adopts = !DifferingServices(next.adopted(), step.before.adopted()).empty();
-    const bool restarts = !DifferingServices(effective, report.running()).empty();
+    const bool adopts = ServicesIn(next.adopted()) != ServicesIn(step.before.adopted());
+    const bool restarts = ServicesIn(effective) != current;
     const bool withdraws =
-        !is_settled && step.before.has_services() && step.before.services() != wanted;
+        !is_settled && step.before.has_services() && ServicesIn(step.before.services()) != wanted;
     if (!adopts && !restarts && !withdraws) return;
-    CheckPolicy(services, report.running(), effective);
-    DescribeServiceChange(report.running(), effective, step.change);
+    CheckPolicy(services, current, effective);
+    CheckConsoleUrl(services, current);
+    DescribeServiceChange(current, effective, step.change);
     if (adopts) step.change.add_details("the services in its node file are adopted");
     if (withdraws) step.change.add_details("an unfinished change is withdrawn");
     step.after = next;
@@ -194,8 +237,8 @@ class MemberPlanner {
                        MemberStep& step) {
     if (member.address().empty()) {
       if (!entry.peer_address().empty())
-        Problem(entry, "peer_address",
-                "a single node gets it from `holdfast cluster grow --peer-address`");
+        plan_.notes.emplace_back(
+            "a single node gets its peer_address from `holdfast cluster grow --peer-address`");
       return;
     }
     const raft::HostAndPort current =
@@ -234,8 +277,11 @@ class MemberPlanner {
     step.change.set_action("change");
     step.change.set_kind("member");
     step.change.set_name(name);
-    if (entry != nullptr) {
-      if (entry->hostname() != name) PlanName(*entry, report, step);
+    if (entry == nullptr) {
+      omitted_.push_back(&member);
+    } else {
+      if (entry->hostname() != name && entry->hostname() != node::HostnameIn(report.next()))
+        PlanName(*entry, report, step);
       PlanPeerAddress(*entry, member, step);
       PlanSources(*entry, step);
     }
@@ -247,7 +293,12 @@ class MemberPlanner {
         PlanServices(has_own ? entry->services() : want.services(), report, step);
       }
     }
-    if (step.restarts) step.change.add_details("restart");
+    if (step.restarts) {
+      step.change.add_details(report.unsupervised() ? "stored for its next start; restart holdfastd"
+                                                    : "restart");
+    } else if (report.has_next()) {
+      plan_.notes.push_back(name + " has a change stored for its next start; restart holdfastd");
+    }
     if (step.change.details().empty()) return;
     if (member.admin_port() == 0) step.certificate_hosts.clear();  // Peers check no names.
     step.after.set_revision(std::max(step.before.revision(), report.revision()) + 1);
@@ -262,17 +313,20 @@ class MemberPlanner {
   const bool force_;
   std::set<const config::MemberEntry*> taken_;
   std::set<const config::Services*> checked_;
+  std::vector<const admin::ClusterNode*> omitted_;
   bool sets_services_ = false;
   MemberPlan plan_;
 };
 
-// Those of new nodes, or else those that most nodes have.
+// Those of new nodes, or else those that most nodes have. Another client may have stored them in
+// another layout.
 std::string CommonServices(const ClusterState& state) {
-  if (state.members.has_services()) return state.members.services();
+  if (state.members.has_services()) return ServicesIn(state.members.services());
   std::multiset<std::string> all;
   for (const admin::ClusterNode& member : state.cluster.nodes()) {
     const admin::MemberReport& report = node::ReportOfMember(state.members, member.node_id());
-    if (report.node_id() != 0 && !report.store_only()) all.insert(ServicesIn(report.running()));
+    if (report.node_id() != 0 && !report.store_only())
+      all.insert(ServicesIn(SettledFieldsOf(report)));
   }
   if (all.empty()) return "";
   return std::ranges::max(all, {}, [&all](const std::string& one) { return all.count(one); });
@@ -283,6 +337,12 @@ std::string CommonServices(const ClusterState& state) {
 MemberPlan PlanMemberSettings(const ClusterFile& file, const ClusterState& state, bool adopt,
                               bool force) {
   return MemberPlanner(file, state, adopt, force).Plan();
+}
+
+std::vector<node::ConfigProblem> ServiceProblems(const ClusterFile& file) {
+  ClusterState state;
+  state.cluster.set_feature_level(node::kClusterPortsLevel);
+  return MemberPlanner(file, state, /*adopt=*/false, /*force=*/true).CheckAlone();
 }
 
 absl::Status CheckPolicyAllowsServices(const std::string& policy, const std::string& before,
@@ -316,8 +376,8 @@ void ExportMemberSettings(const ClusterState& state, config::ClusterFile* file) 
       entry.set_peer_address(settings.peer_address());
     *entry.mutable_source_addresses() = settings.source_addresses();
     if (report.node_id() != 0 &&
-        ServicesIn(report.running()) != (report.store_only() ? "" : common)) {
-      *entry.mutable_services() = ServicesFrom(report.running());
+        ServicesIn(SettledFieldsOf(report)) != (report.store_only() ? "" : common)) {
+      *entry.mutable_services() = ServicesFrom(SettledFieldsOf(report));
     }
   }
 }

@@ -30,12 +30,16 @@ struct MemberPlan {
   std::vector<MemberStep> steps;
   std::optional<std::string> services;  // Those of new nodes, if they change.
   std::vector<std::string> overrides;
+  std::vector<std::string> notes;
   std::vector<std::string> unreported;  // Members whose services are unknown.
 };
 
 // `adopt`: the present values in node files no longer override the cluster's.
 MemberPlan PlanMemberSettings(const ClusterFile& file, const ClusterState& state, bool adopt,
                               bool force);
+
+// The problems of the file's `services` blocks that show without a cluster.
+std::vector<node::ConfigProblem> ServiceProblems(const ClusterFile& file);
 
 // Fails if `policy` is valid with the node file `before`, but not with `after`.
 absl::Status CheckPolicyAllowsServices(const std::string& policy, const std::string& before,

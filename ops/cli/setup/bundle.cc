@@ -102,12 +102,14 @@ absl::Status UnpackBundle(const admin::Bundle& bundle) {
     const std::string path = format("{}/{}", directory, file.name());
     // Each bundle for a node has another key and certificate, which must not be mixed.
     const bool is_identity = file.name().starts_with(format("node{}.", bundle.node_id()));
-    if (!FileExists(path) || (is_identity && !is_complete)) {
+    const bool is_copy = file.name() == kBundledServices;
+    if (!FileExists(path) || ((is_identity || is_copy) && !is_complete)) {
       wanted.push_back(&file);
       continue;
     }
     HOLDFAST_ASSIGN_OR_RETURN(const std::string there, ReadRegularFile(path));
-    if (there == file.text() || is_identity || (is_complete && file.name() == "node.textproto"))
+    if (there == file.text() || is_identity ||
+        (is_complete && (is_copy || file.name() == "node.textproto")))
       continue;
     return MakeStatus(absl::StatusCode::kAlreadyExists,
                       "{} already exists with other contents. If this is the machine for node {}, "

@@ -12,6 +12,9 @@
 
 namespace holdfast::cli {
 
+// The file of a bundle that has the services, if its node file has none.
+inline constexpr const char* kBundledServices = "node.services";
+
 std::string BundleText(const admin::Bundle& bundle);
 absl::StatusOr<admin::Bundle> ReadBundle(std::string_view text);
 

@@ -52,6 +52,7 @@ std::string OnAnyMachine(const std::string& address) {
 
 // True if `all` is the wildcard address with the port of `one`, so that both cannot be bound.
 bool Covers(const std::string& all, const std::string& one) {
+  if (all.starts_with("*:")) return one.ends_with(all.substr(1));
   const std::string every = one.starts_with('[') ? "[::]:" : "0.0.0.0:";
   return all.starts_with(every) && one.ends_with(all.substr(every.size() - 1));
 }
@@ -405,6 +406,19 @@ absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const NewNode
       "# Generated from the node file of another member.\n"
       "{}{}",
       missing, text);
+}
+
+std::string WithoutServices(const std::string& node_file) {
+  admin::MemberSettings none;
+  none.set_services("");
+  none.set_adopted(node_file);
+  const config::NodeConfig rest =
+      ParseMemberFile(node::WithMemberSettings(node_file, none)).value_or(config::NodeConfig());
+  std::string text;
+  google::protobuf::TextFormat::PrintToString(rest, &text);
+  size_t comments = 0;
+  while (node_file[comments] == '#') comments = node_file.find('\n', comments) + 1;
+  return node_file.substr(0, comments) + text;
 }
 
 }  // namespace holdfast::cli

@@ -29,6 +29,8 @@ struct NewNode {
   std::map<std::string, std::string> service_addresses = {};
   // Services, and the hostname that goes with them, instead of those in a member's node file.
   std::optional<std::string> inherited = {};
+  // Its bundle has the services in their own file, which the node passes on to the cluster.
+  bool has_services_copy = false;
 
   std::string address() const;  // "mail2.example.com:7026".
 };
@@ -67,5 +69,8 @@ std::vector<std::string> SettingsNotCopied(std::string_view pattern);
 absl::StatusOr<std::string> NodeFileLike(std::string_view pattern, const NewNode& fresh,
                                          const std::vector<NewNode>& members,
                                          const std::string& directory);
+
+// A result of NodeFileLike() without the fields of config::Services.
+std::string WithoutServices(const std::string& node_file);
 
 }  // namespace holdfast::cli

@@ -25,10 +25,13 @@ AnswerLines TrustLines(const Networks& networks) {
   AnswerLines lines;
   for (std::string network : networks) {
     ReadNetwork(network).IgnoreError();  // A policy may have what the option refuses.
-    if (!network.starts_with("127.") && network != "::1/128")
-      lines.insert(format("trusted_networks: \"{}\"", network));
+    lines.insert(format("trusted_networks: \"{}\"", network));
   }
   return lines;
+}
+
+bool TrustsLoopback(const std::string& line) {
+  return line.starts_with("trusted_networks: \"127.") || line == "trusted_networks: \"::1/128\"";
 }
 
 std::string AnswerRouteLine(const std::string& destination, const std::string& hop) {
@@ -54,6 +57,7 @@ std::string WithAnswersMarked(const std::string& policy, const config::Policy& p
   std::string text = policy.ends_with('\n') ? policy : policy + '\n';
   if (!IsUntouched(SplitPolicy(policy).rest)) return text;
   AnswerLines lines = TrustLines(parsed.trusted_networks());
+  std::erase_if(lines, TrustsLoopback);
   for (const config::Route& one : parsed.routes())
     lines.insert(AnswerRouteLine(one.destination(), one.next_hop()));
   for (const config::RelayDomain& one : parsed.relay_domains()) lines.insert(RelayDomainLine(one));
@@ -76,6 +80,33 @@ absl::Status ReplaceAnswerLines(const AnswerLines& present, const AnswerLines& w
     if (!present.contains(line)) text += MarkedAnswer(line);
   }
   return absl::OkStatus();
+}
+
+absl::Status ReplaceTrustedNetworks(const std::vector<std::string>& trusted, std::string& text) {
+  // The second pass finds a network that an operator has listed too.
+  for (int pass = 0; pass < 2; ++pass) {
+    HOLDFAST_ASSIGN_OR_RETURN(const config::Policy parsed, ParseAnswerPolicy(text));
+    const AnswerLines present = TrustLines(parsed.trusted_networks());
+    AnswerLines wanted = TrustLines(trusted);
+    for (const std::string& line : present) {
+      if (TrustsLoopback(line) && text.find(MarkedAnswer(line)) == std::string::npos)
+        wanted.insert(line);
+    }
+    HOLDFAST_RETURN_IF_ERROR(ReplaceAnswerLines(present, wanted, text));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ReplacePostmaster(const std::string& present, std::string wanted, std::string& text) {
+  HOLDFAST_RETURN_IF_ERROR(ReadPostmaster(wanted));
+  const auto line = [](const std::string& one) {
+    return format("postmaster_address: \"{}\"", one);
+  };
+  if (present.empty()) text += line(wanted) + '\n';
+  absl::StrReplaceAll({{line(present), line(wanted)}}, &text);
+  if (PostmasterOf(text) == wanted) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "--postmaster: the policy was edited; use `holdfast policy edit`");
 }
 
 bool IsMovableListener(const config::Listener& one) {
@@ -113,14 +144,14 @@ absl::StatusOr<std::string> PolicyWithAnswers(const std::string& policy, SetupAn
   for (std::string& network : given.trusted) HOLDFAST_RETURN_IF_ERROR(ReadNetwork(network));
   given.next_hop = std::string(Trimmed(given.next_hop));
   HOLDFAST_ASSIGN_OR_RETURN(const config::Policy parsed, ParseAnswerPolicy(policy));
-  const AnswerLines networks = TrustLines(parsed.trusted_networks());
   std::string text = WithAnswersMarked(policy, parsed);
   if (!given.trusted.empty() && parsed.trusted_networks().empty())
     text += "trusted_networks: \"127.0.0.0/8\"\ntrusted_networks: \"::1\"\n";  // The default.
   const std::string unchanged = text;
-  if (!given.trusted.empty()) {
-    HOLDFAST_RETURN_IF_ERROR(ReplaceAnswerLines(networks, TrustLines(given.trusted), text));
-  }
+  if (!given.trusted.empty()) HOLDFAST_RETURN_IF_ERROR(ReplaceTrustedNetworks(given.trusted, text));
+  if (!given.postmaster.empty())
+    HOLDFAST_RETURN_IF_ERROR(
+        ReplacePostmaster(parsed.postmaster_address(), given.postmaster, text));
   const bool is_default = given.domains.empty();
   for (const std::string& destination :
        is_default ? std::vector<std::string>{"*"} : given.domains) {
@@ -150,12 +181,14 @@ absl::StatusOr<std::string> NodeFileWithAnswers(const std::string& node_file,
   const std::string listen(Trimmed(given.listen));
   if (listen.empty()) {
     const auto is_smtp = [](const config::Listener& one) { return one.address().ends_with(":25"); };
-    if ((given.trusted.empty() && given.return_domain.empty()) || first == all.end() ||
-        first->address() != "127.0.0.1:25" || std::ranges::count_if(all, is_smtp) > 1)
+    const bool has_clients =
+        !given.trusted.empty() || !given.return_domain.empty() || given.role == "backup-mx";
+    if (!has_clients || first == all.end() || first->address() != "127.0.0.1:25" ||
+        std::ranges::count_if(all, is_smtp) > 1)
       return node_file;
-    first->set_address("0.0.0.0:25");
+    first->set_address(given.ipv6 && given.dual_stack ? "*:25" : "0.0.0.0:25");
     const config::Listener opened = *first;
-    if (given.ipv6) (*all.Add() = opened).set_address("[::]:25");
+    if (given.ipv6 && !given.dual_stack) (*all.Add() = opened).set_address("[::]:25");
   } else if (node.store_only()) {
     return absl::InvalidArgumentError("--listen: this node is store-only");
   } else if (first == all.end()) {

@@ -29,6 +29,14 @@ TEST(MemberOptionsTest, AnOptionReplacesOnlyItsOwnEarlierValue) {
               AllOf(HasSubstr("[b.test]:587"), HasSubstr("10.2.0.0/16"), Not(HasSubstr("a.test"))));
 }
 
+TEST(MemberOptionsTest, ANetworkIsWithdrawnFromAnEditedPolicyOrTheOptionFails) {
+  const std::string edited =
+      Signed(PolicyText(GivenAnswers("10.1.0.0/16"))) + "keep_subjects: false\n";
+  const SetupAnswers given = GivenAnswers("10.2.0.0/16");
+  EXPECT_THAT(PolicyWithAnswers(edited, given).value(), Not(HasSubstr("10.1.")));
+  EXPECT_FALSE(PolicyWithAnswers(edited + "trusted_networks: '10.1.0.0/16'\n", given).ok());
+}
+
 TEST(MemberOptionsTest, EditsAndDefaultsAreKept) {
   const SetupAnswers given = GivenAnswers("10.1.0.0/16", "a.test");
   EXPECT_THAT(PolicyWithAnswers("", given).value(), HasSubstr("127.0.0.0/8"));

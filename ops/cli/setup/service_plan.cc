@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "base/written_text.h"
+#include "node/config/dual_stack.h"
 #include "ops/cli/setup/setup_answers.h"
 #include "proto/config.pb.h"
 
@@ -32,23 +33,30 @@ absl::Status ReadServiceName(std::string_view option, std::string& name) {
                     "invalid {} `{}`: expected a DNS name, such as mail.example.com", option, name);
 }
 
-bool IsLoopbackEndpoint(std::string_view address) {
-  return address.starts_with("127.") || address.starts_with("[::1]");
+bool IsLoopbackEndpoint(const std::string& text) {
+  const auto address = node::SocketAddress::Parse(text);
+  return address && address->IsLoopback();
 }
 
 // A node that is bound to one address may share its machine with other servers.
-std::vector<std::string> ServiceHosts(const config::NodeConfig& node, bool ipv6) {
-  std::vector<std::string> hosts;
+std::vector<std::string> ServiceHosts(const config::NodeConfig& node,
+                                      const ServiceEnvironment& environment) {
+  std::string ipv4;
+  std::string ipv6;
   for (const config::Listener& listener : node.listeners()) {
-    const std::string host = listener.address().substr(0, listener.address().rfind(':'));
-    const bool has_family = std::any_of(hosts.begin(), hosts.end(), [&host](const auto& other) {
-      return other.starts_with('[') == host.starts_with('[');
-    });
-    if (has_family || IsLoopbackEndpoint(host)) continue;
-    hosts.insert(host.starts_with('[') ? hosts.end() : hosts.begin(), host);
+    const auto address = node::ParseListenAddress(listener.address());
+    if (!address || address->IsLoopback()) continue;
+    for (const node::SocketAddress& one : node::ExpandDualStack(*address)) {
+      const bool is_ipv4 = one.ip.find(':') == std::string::npos;
+      if (is_ipv4 && ipv4.empty()) ipv4 = one.ip;
+      if (!is_ipv4 && ipv6.empty()) ipv6 = format("[{}]", one.ip);
+    }
   }
-  if (hosts.empty()) hosts.emplace_back("0.0.0.0");
-  if (ipv6 && hosts.back() == "0.0.0.0") hosts.emplace_back("[::]");
+  if (ipv4.empty() && ipv6.empty()) ipv4 = "0.0.0.0";
+  if (environment.ipv6 && ipv4 == "0.0.0.0" && ipv6.empty()) ipv6 = "[::]";
+  if (environment.dual_stack && ipv4 == "0.0.0.0" && ipv6 == "[::]") return {node::kDualStackIp};
+  std::vector<std::string> hosts = {ipv4, ipv6};
+  std::erase(hosts, "");
   return hosts;
 }
 
@@ -59,8 +67,7 @@ absl::StatusOr<std::string> ServiceTlsLine(const config::NodeConfig& node,
       return "";
     }
     return absl::FailedPreconditionError(
-        "the node would not use the certificate; remove `stored: false` from `tls` in its node "
-        "file");
+        "the node would not use the certificate; remove `stored: false` from `tls`");
   }
   const bool api = options.api && !node.has_api() && !IsLoopbackEndpoint(options.api_address);
   const bool console =
@@ -85,7 +92,7 @@ absl::StatusOr<std::string> SubmissionLines(const config::NodeConfig& node,
       const auto& roles = present->roles();
       if (roles.empty() || std::count(roles.begin(), roles.end(), config::SUBMISSION) > 0) continue;
       return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                        "--submission: add `roles: SUBMISSION` to the listener {} in the node file",
+                        "--submission: add `roles: SUBMISSION` to the listener {}",
                         present->address());
     }
     for (const std::string& host : hosts) {
@@ -103,9 +110,10 @@ absl::StatusOr<std::string> SubmissionLines(const config::NodeConfig& node,
 absl::Status KeepsServiceAddress(std::string_view service, const std::string& present,
                                  const std::string& wanted) {
   if (present.empty() || wanted.empty() || present == wanted) return absl::OkStatus();
-  return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                    "--{}-address: the node file already has the address {}; change it there",
-                    service, present);
+  return MakeStatus(
+      absl::StatusCode::kFailedPrecondition,
+      "--{}-address: this node already has the address {}; change it with `holdfast apply`",
+      service, present);
 }
 
 absl::StatusOr<std::string> WebServiceLines(const config::NodeConfig& node,
@@ -131,10 +139,7 @@ absl::StatusOr<std::string> WebServiceLines(const config::NodeConfig& node,
     lines += format("api {{ address: {} }}\n", quoted(options.api_address, web + ":443"));
   }
   if (options.console && !node.has_console()) {
-    // The console refuses calls to a name that is neither the hostname nor that of its URL.
-    const bool is_shared = !options.shared_names.empty() && options.console_address.empty();
-    lines += format("console {{ address: {}{} }}\n", quoted(options.console_address, web + ":7443"),
-                    is_shared ? format(" url: \"https://{}:7443/\"", options.shared_names[0]) : "");
+    lines += format("console {{ address: {} }}\n", quoted(options.console_address, web + ":7443"));
   }
   return lines;
 }
@@ -198,7 +203,7 @@ absl::StatusOr<std::string> ServiceLines(std::string_view node_file, const Servi
     return absl::FailedPreconditionError(
         "this node is store-only; run the command on the nodes that accept mail");
   }
-  const std::vector<std::string> hosts = ServiceHosts(node, environment.ipv6);
+  const std::vector<std::string> hosts = ServiceHosts(node, environment);
   HOLDFAST_ASSIGN_OR_RETURN(std::string lines,
                             ServiceTlsLine(node, options, environment.stored_certificates));
   if (options.submission) {

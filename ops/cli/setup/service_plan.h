@@ -48,6 +48,7 @@ absl::Status ReadServiceOptions(ServiceOptions& options);
 struct ServiceEnvironment {
   bool ipv6 = false;
   bool stored_certificates = false;  // The cluster has some, or orders them.
+  bool dual_stack = false;           // A listener may have the address "*:PORT".
 };
 
 inline constexpr std::string_view kServiceHeading = "\n# Added by `holdfast setup`.\n";

@@ -29,11 +29,15 @@ TEST(ServicePlanTest, ASecondRunAddsNothing) {
   EXPECT_THAT(ServiceResult(ServiceLines("", AllServicePorts(), {})), Not(HasSubstr("[::]")));
 }
 
-TEST(ServicePlanTest, TheConsoleGetsTheSharedName) {
+TEST(ServicePlanTest, EachPortIsWrittenOnce) {
   ServiceOptions options = AllServicePorts();
   options.shared_names = {"relay.example"};
-  EXPECT_THAT(ServiceResult(ServiceLines("", options, {})),
-              HasSubstr("url: \"https://relay.example:7443/\""));
+  const std::string lines = ServiceResult(
+      ServiceLines("listeners { address: '*:25' }", options, {.ipv6 = true, .dual_stack = true}));
+  for (const char* const address : {"*:587", "*:465", "*:80", "*:7443"})
+    EXPECT_THAT(lines, HasSubstr(address));
+  EXPECT_THAT(lines, Not(HasSubstr("url")));
+  EXPECT_THAT(lines, Not(HasSubstr("[::]")));
 }
 
 TEST(ServicePlanTest, ANodeOnOneAddressStaysOnIt) {

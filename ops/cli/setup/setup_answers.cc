@@ -137,6 +137,13 @@ absl::Status ReadAnswers(SetupAnswers& answers) {
   if (answers.role == "backup-mx" && answers.domains.empty()) {
     return InvalidAnswer("a backup MX needs at least one --domain");
   }
+  return ReadGivenAnswers(answers);
+}
+
+absl::Status ReadGivenAnswers(SetupAnswers& answers) {
+  if (!answers.role.empty()) HOLDFAST_RETURN_IF_ERROR(ReadRole(answers.role));
+  if (!answers.hostname.empty()) HOLDFAST_RETURN_IF_ERROR(ReadHostname(answers.hostname));
+  if (!answers.postmaster.empty()) HOLDFAST_RETURN_IF_ERROR(ReadPostmaster(answers.postmaster));
   for (std::string& domain : answers.domains) HOLDFAST_RETURN_IF_ERROR(ReadDomain(domain));
   for (std::string& network : answers.trusted) HOLDFAST_RETURN_IF_ERROR(ReadNetwork(network));
   for (const auto& [option, text] : WordsOf(answers)) {

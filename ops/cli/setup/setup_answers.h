@@ -5,6 +5,7 @@
 // Errors:  kInvalidArgument names the option and the expected form.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,6 +29,10 @@ struct SetupAnswers {
   std::string listen;
   // Whether that default includes "[::]:25" beside "0.0.0.0:25".
   bool ipv6 = false;
+  // Whether the two are written as "*:25", which needs feature level 6.
+  bool dual_stack = false;
+  // If the cluster holds the ports: the listeners that the node file keeps, usually none.
+  std::optional<std::string> listener_lines;
   // Not empty: other servers send bounces to this node.
   std::string return_domain;
   // The configuration directory, and the data directory (empty: /var/lib/holdfast).
@@ -51,6 +56,8 @@ absl::Status ReadHostname(std::string& name);
 absl::Status ReadPostmaster(std::string& address);
 absl::Status ReadDomain(std::string& domain);
 absl::Status ReadNetwork(std::string& network);
+// Those that are not empty.
+absl::Status ReadGivenAnswers(SetupAnswers& answers);
 // All of them.
 absl::Status ReadAnswers(SetupAnswers& answers);
 

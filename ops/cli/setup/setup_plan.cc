@@ -34,6 +34,7 @@ std::string MxListenerLines(const SetupAnswers& answers) {
   const auto line = [](std::string_view address) {
     return format("listeners {{ address: {} roles: MX }}\n", Quoted(address));
   };
+  if (answers.listener_lines) return *answers.listener_lines;
   if (!answers.listen.empty()) return line(answers.listen);
   // Without other clients, loopback is enough.
   if (answers.role != "backup-mx" && answers.trusted.empty() && answers.return_domain.empty()) {
@@ -118,7 +119,8 @@ absl::StatusOr<NodeFacts> FactsOf(std::string_view node_file) {
     return absl::InvalidArgumentError("a listener in the node file has no port");
   facts.port = listen.substr(colon + 1);
   facts.address = listen.substr(0, colon);
-  if (facts.address == "0.0.0.0" || facts.address == "[::]") facts.address = "127.0.0.1";
+  if (facts.address == "0.0.0.0" || facts.address == "[::]" || facts.address == "*")
+    facts.address = "127.0.0.1";
   if (facts.address.starts_with('[')) {
     facts.address = facts.address.substr(1, facts.address.size() - 2);
   }
@@ -181,7 +183,7 @@ std::string PolicyText(const SetupAnswers& answers) {
       "trusted_networks: \"::1\"\n",
       Quoted(answers.postmaster));
   for (const std::string& network : answers.trusted) {
-    text += format("trusted_networks: {}\n", Quoted(network));
+    text += format("trusted_networks: {}{}", Quoted(network), kAnswerMark);
   }
   if (answers.recipient_delimiter) {
     text +=
@@ -193,8 +195,8 @@ std::string PolicyText(const SetupAnswers& answers) {
     text += format(
         "\n"
         "# The smarthost for all mail.\n"
-        "routes {{ destination: \"*\" next_hop: {} }}\n",
-        Quoted(HopText(answers.next_hop)));
+        "routes {{ destination: \"*\" next_hop: {} }}{}",
+        Quoted(HopText(answers.next_hop)), kAnswerMark);
   }
   if (answers.role == "bulk") {
     text +=

@@ -15,6 +15,9 @@
 
 namespace holdfast::cli {
 
+// Ends the lines of a policy that a later run of `setup` may replace.
+inline constexpr std::string_view kAnswerMark = "  # Set by `holdfast setup`.\n";
+
 std::string NodeFileText(const SetupAnswers& answers);
 std::string PolicyText(const SetupAnswers& answers);
 
