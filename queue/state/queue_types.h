@@ -43,7 +43,9 @@ class QueueId {
   uint32_t node_bits() const;
   static uint32_t NodeBits(NodeId node);
 
-  auto operator<=>(const QueueId&) const = default;
+  // The default would compare one character at a time, and ids have long common prefixes.
+  std::strong_ordering operator<=>(const QueueId& other) const { return text() <=> other.text(); }
+  bool operator==(const QueueId&) const = default;
   friend std::ostream& operator<<(std::ostream& out, const QueueId& id) { return out << id.text(); }
 
  private:
