@@ -196,6 +196,7 @@ bool RestartOverTcp(Session& session, const RestartRequest& request) {
 }
 
 void PrintRestarted(Session& session, const admin::StatusResponse& status) {
+  WarnOfClosedPorts(session);
   if (session.json()) return session.PrintJson(status);
   session.out() << format("restarted: node {} runs version {}{}\n",
                           NodeNames::Text(status.node_id(), status.hostname()),
