@@ -22,6 +22,21 @@ TEST(ListenerReaderTest, MechanismsAreDisabledByNameInAnyCase) {
                                    "SCRAM-SHA-256-PLUS, SCRAM-SHA-256, PLAIN, LOGIN"));
 }
 
+TEST(ListenerReaderTest, AStarIsBothAddressFamilies) {
+  const auto read = [](const std::string& text) {
+    return ReadNodeConfig("hostname: 'a.test' listeners { address: " + text,
+                          {.check_files = false});
+  };
+  const auto result = read("'*:25' } acme_addresses: '*:80'");
+  ASSERT_TRUE(result.ok()) << result.ProblemText("f");
+  EXPECT_EQ(result.settings.listeners.at(0).address.ToString(), "0.0.0.0:25");
+  EXPECT_EQ(result.settings.listeners.at(1).address.ToString(), "[::]:25");
+  EXPECT_EQ(result.settings.acme_addresses.size(), 2u);
+  for (const char* const wrong : {"'*' }", "'*:65536' }", "'*:25' roles: TRUSTED }",
+                                  "'*:25' } listeners { address: '[::1]:25' }"})
+    EXPECT_FALSE(read(wrong).ok()) << wrong;
+}
+
 TEST(ListenerReaderTest, PlaintextAuthIsOnlyForNamedNetworks) {
   EXPECT_TRUE(ReadOneListener("plaintext_auth_from: ['10.0.0.0/8', '::1']").ok());
   for (const char* wide : {"'0.0.0.0/0'", "'::/0'", "['0.0.0.0/1', '128.0.0.0/1']", "'printer'"})

@@ -4,6 +4,7 @@
 #include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
+#include "node/common/member_settings.h"
 #include "ops/cli/apply/member_plan.h"
 
 namespace holdfast::cli {
@@ -264,6 +265,32 @@ TEST_F(ApplyPlanTest, MembershipBecomesCommands) {
   EXPECT_THAT(plan_.membership_commands,
               ElementsAre("holdfast cluster grow --ssh --new-node 4=b.test --store-only-node 4",
                           "holdfast cluster remove --node 1"));
+}
+
+TEST_F(ApplyPlanTest, ServicesInAnotherLayoutAreExportedOnceAndAreNoDrift) {
+  Add(state_.cluster, "nodes { node_id: 1 hostname: 'a.test' } feature_level: 5");
+  state_.members.set_services("listeners { address: '127.0.0.1:25' } http_address: 'off'");
+  admin::MemberReport& report = *state_.members.add_reports();
+  report.set_node_id(1);
+  report.set_running(node::ServicesIn(state_.members.services()));
+  const ClusterFile file(Exported());
+  EXPECT_FALSE(file.content().members(0).has_services());
+  const MemberPlan plan = PlanMemberSettings(file, state_, false, false);
+  EXPECT_TRUE(plan.steps.empty() && !plan.services);
+}
+
+TEST_F(ApplyPlanTest, AStaleConsoleUrlAndADualStackListenerAtLevel5AreRefused) {
+  Add(state_.cluster, "nodes { node_id: 1 hostname: 'a.test' } feature_level: 5");
+  admin::MemberReport& report = *state_.members.add_reports();
+  report.set_node_id(1);
+  report.set_running("console { address: '127.0.0.1:7443' url: 'https://a.test:7443/' }");
+  for (const auto& [text, words] :
+       {std::pair("services { listeners { address: '*:25' } }", "feature level 6"),
+        std::pair("services { console { address: '127.0.0.1:1' url: 'https://a.test:7443/' } }",
+                  "still has the port 7443")}) {
+    EXPECT_THAT(PlanMemberSettings(ClusterFile(text), state_, false, false).problems.at(0).text,
+                HasSubstr(words));
+  }
 }
 
 TEST_F(ApplyPlanTest, ANodeFileOverridesServicesUnlessItsValueWasAdopted) {

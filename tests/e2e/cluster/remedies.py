@@ -37,7 +37,7 @@ OTHER_KINDS = {
     "a person must decide whether the mail is expected": "user_at_limit client_at_limit",
     "the command needs a new certificate": "node_certificate certificate_expires",
     "rebuild.py runs `node rebuild`, and tests/e2e/remote `cluster replace`": "store_unusable",
-    "the repair is an edit of the node file, which guides/ports.py makes": "port_closed",
+    "the repair is an edit of the node file, which guides/port_owner.py makes": "port_closed",
     "only_copy.py runs them": "old_store",
     "it ends by itself": "rebuilding",
     "the restart helps only with the root's trust anchor and a validating resolver": "no_dnssec",

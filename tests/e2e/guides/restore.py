@@ -87,6 +87,11 @@ def the_first_cluster(site):
         node.cli("user", "add", "shop", "--senders", "@example.com", "--password-stdin", input_text=PASSWORD)
         node.cli("acme", "status", "--wait", f"{SECONDS}s")
         site.expect_relays(OLD)
+        node.cli("admin", "add", "anna", "--role", "viewer")
+        tools.must("curl", "-sS", "--noproxy", "*", "--fail-with-body", "--cacert", site.ca.root(), "--json", "{}",
+                   "--oauth2-bearer", node.cli_json("admin", "token", "anna")["token"],
+                   f"https://{SHARED}:7443/rpc/holdfast.admin.Admin/Status")
+        expect("url:" not in node.cli("export").stdout, "the console's port is stored twice")
         site.dkim = node.cli_json("dkim", "list")["keys"][0]["records"]
         node.cli("backup", str(site.backup))
         shutil.copy(node.directory / "secrets.key", site.key)

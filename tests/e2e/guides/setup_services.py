@@ -82,13 +82,13 @@ class Machine:
 
     def a_dry_run_changes_nothing(self) -> None:
         def state() -> list:
-            return [self.node.config.read_text(), self.node.cli("policy", "show").stdout,
+            return [self.node.config.read_text(), self.node.cli("export").stdout,
                     self.node.cli_json("tls", "list")["certificates"], self.node.cli_json("dkim", "list")["keys"],
                     self.node.cli_json("acme", "status")["enabled"]]
         before = state()
         said = self.setup(*self.services, "--trust", "192.0.2.0/24", "--remote-admin", "--accept-terms",
                           "--acme-directory", "https://127.0.0.1:1/", "--dry-run")
-        for action in ("write", "restart", "change", "be imported", "order", "create a key", "open the admin port"):
+        for action in ("store", "change", "be imported", "order", "create a key", "open the admin port"):
             expect(f"would {action}" in said, said)
         expect_equal(state(), before, "the node")
 
@@ -104,8 +104,8 @@ class Machine:
                     process.kill()
 
     def a_killed_setup_is_repeated(self) -> None:
-        self.kill_after("Settings")
-        self.setup(*self.services, code=1, says="Restart holdfastd")
+        self.kill_after("Name")
+        self.setup(*self.services, says="stored for its next start")
         self.node.terminate()
         self.node.start()
         for step in ("Certificate", "DKIM", "Submission"):
@@ -134,15 +134,27 @@ class Machine:
                    "two authenticated messages")
 
     def later_options_keep_the_earlier_ones(self) -> None:
-        self.setup("--return-domain", "bounce.example.com", code=1, says="Restart holdfastd")
+        self.setup("--return-domain", "bounce.example.com", says="stored for its next start")
         self.node.terminate()
         self.node.start()
         self.setup("--return-domain", "bounce.example.com", says="needs MX and SPF")
         self.setup("--trust", "192.0.2.0/24")
-        both = self.node.config.read_text() + self.node.cli("policy", "show").stdout
-        for part in ('"0.0.0.0:25"', '"0.0.0.0:587"', "disk_reserve_bytes", '"192.0.2.0/24"',
+        both = self.node.config.read_text() + self.node.cli("export").stdout
+        for part in (':25"', ':587"', "disk_reserve_bytes", '"192.0.2.0/24"',
                      "return_domain", "unsubscribe_url", "next_hop"):
             expect_equal(both.count(part), 1, f"{part} in {both}")
+        socket.create_connection(("127.0.0.2", 25), SECONDS).close()
+
+    def a_stopped_node_refuses_what_is_in_its_store(self) -> None:
+        def files() -> list[bytes]:
+            return [(self.node.directory / name).read_bytes()
+                    for name in ("node.textproto", "node.services", "policy.textproto")]
+        self.node.terminate()
+        before = files()
+        for options in 2 * (("--trust", "10.1.0.0/16"), ("--next-hop", "127.0.0.1:9"), ("--listen", "127.0.0.1:26")):
+            self.setup(*options, code=1, says="the node is stopped")
+        expect_equal(files(), before, "the files")
+        self.node.start()
 
     def all_ports_have_ipv6(self) -> None:
         for port in (25, 443, 465, 587, 7443):
@@ -158,7 +170,7 @@ def main() -> int:
         for case in (machine.credentials_without_a_port_get_a_note, machine.what_cannot_work_changes_nothing,
                      machine.a_dry_run_changes_nothing, machine.a_killed_setup_is_repeated,
                      machine.mutt_works_with_its_defaults, machine.later_options_keep_the_earlier_ones,
-                     machine.only_the_first_run_reports_a_change):
+                     machine.only_the_first_run_reports_a_change, machine.a_stopped_node_refuses_what_is_in_its_store):
             counter.run(case.__name__.replace("_", " "), case)
         if tools.must("ip", "-6", "addr"):
             counter.run("all ports have IPv6", machine.all_ports_have_ipv6)

@@ -107,8 +107,8 @@ class Cluster(cluster_module.Cluster):
     def make_node(self, options: harness.NodeOptions) -> harness.Node:
         ports = {port: harness.free_port() for port in (25, 587, 465)}
         lines = block("users", "listeners {", {
-            "/etc/holdfast/relay.pem": str(self._reader.certificate), "/etc/holdfast/relay.key": str(self._reader.key),
-            **{f'"0.0.0.0:{theirs}"': f'"127.0.0.1:{ours}"' for theirs, ours in ports.items()}})
+            "stored: true": f'certificate_file: "{self._reader.certificate}" key_file: "{self._reader.key}"',
+            **{f'"*:{theirs}"': f'"127.0.0.1:{ours}"' for theirs, ours in ports.items()}})
         node = super().make_node(dataclasses.replace(options, node_extra=options.node_extra + lines))
         node.ports = ports
         return node

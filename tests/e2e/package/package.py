@@ -152,17 +152,18 @@ class Installed:
                 must(self.tree.run("holdfast", "policy", "check", example))
             rights = must(self.tree.run("stat", "-c", "%U:%G %a", "/etc/holdfast/secrets.key")).strip()
             expect_equal(rights, "root:holdfast 640", "rights of the key")
+            rights = must(self.tree.run("stat", "-c", "%U %a", "/etc/holdfast/node.services")).strip()
+            expect_equal(rights, "holdfast 644", "rights of the copy of the ports")
             # One more option: all that was said before still counts.
             more = must(self.tree.run("holdfast", "setup", "--trust", "192.0.2.10/24", "--yes"))
-            expect(more.endswith("Not in effect yet. Run `holdfast node restart`.\n"), more)
-            expect("192.0.2.0/24" in must(self.tree.run("holdfast", "policy", "show")), more)
-            policy = (TREE / "etc/holdfast/policy.textproto").read_text()
+            expect(more.endswith("stored for its next start; restart holdfastd\n"), more)
+            policy = must(self.tree.run("holdfast", "policy", "show"))
             expect(f":{sink.port}" in policy and '"192.0.2.0/24"' in policy, policy)
             node_file = TREE / "etc/holdfast/node.textproto"
             node_file.write_text("# Mine.\n" + node_file.read_text())
             report = json.loads(must(self.tree.run(*command, "--output", "json")))
             steps = {step["what"]: step["ok"] for step in report["steps"]}
-            expect(any("node.textproto was edited and is kept" in what for what in steps), str(report))
+            expect(node_file.read_text().startswith("# Mine.") and not report["changed"], str(report))
             expect(any("delivered in " in what and ok for what, ok in steps.items()), str(report))
         return f"{took:.1f} s from the package to the first delivered mail"
 

@@ -215,7 +215,7 @@ class BehindNat(Job):
         self.site.rename("relay3.example.com", "mx3.example.com")
         for edit, options in (
                 ('/^policy {/a trusted_networks: "10.1.0.0/16"', ""),
-                ("s/:7443/:8443/", " --adopt"),
+                ("s/:7443/:8443/", ""),
                 ('s/hostname: "relay3/hostname: "mx3.example.com" renamed_from: "relay3/', " --ca ca"),
                 ('1i users { name: "crm" password { file: "password" } senders: "@example.com" }', "")):
             self.workstation(f"sed -i '{edit}' cluster.textproto")
