@@ -21,7 +21,7 @@ test("a remedy leads to its object, by its verb or its command group", () => {
   const route = (verb: string, ...operands: string[]) =>
     viewOf(create(RemedySchema, { verb, operands }))?.[1];
   assert.equal(route("webhook change", "a&b"), "#/webhooks?name=a%26b");
-  assert.equal(route("secret set", "ses"), "#/policy?tab=secrets");
+  assert.equal(route("secret set", "ses"), "#/settings?tab=secrets");
   for (const verb of ["secret key add", "hosted convert", "constructor"])
     assert.equal(route(verb), undefined);
 });

@@ -99,6 +99,13 @@ function NodeCards({ nodes, reports }: { nodes: ClusterNode[]; reports: MemberRe
             <Text>{waiting || error}</Text>
           </Notice>
         ))}
+      {current
+        .filter(({ next }) => next !== undefined)
+        .map(({ nodeId }) => (
+          <Notice key={nodeId}>
+            Other settings are stored for the next start of {nameOf(nodeId)}.
+          </Notice>
+        ))}
       {groups.map(({ nodes: members, ports, block }) => {
         const names = members.map(({ nodeId }) => nameOf(nodeId)).join(", ");
         return (
@@ -141,7 +148,7 @@ function Instructions({ featureLevel }: { featureLevel: number }) {
     <Card title="Open, move or close a port" note="On the command line of any node">
       <p>
         Edit the <code>services</code> block of the cluster file. The nodes check the change, and
-        then restart one at a time.
+        then restart one at a time. A node without a supervisor makes it at its next start.
       </p>
       <Copyable label="Copy the commands">{COMMANDS}</Copyable>
     </Card>
