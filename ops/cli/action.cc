@@ -14,7 +14,7 @@ namespace {
 
 constexpr size_t kActionTextMax = 1000;
 
-void PrintAutomaticActions(const admin::ActionListResponse& list, const NodeNames& names,
+void PrintAutomaticActions(const admin::ActionListResponse& list, const MemberNames& names,
                            std::ostream& out) {
   if (list.actions().empty()) out << "No automatic action is in force.\n";
   for (const admin::AutomaticAction& one : list.actions()) {

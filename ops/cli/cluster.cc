@@ -140,7 +140,7 @@ std::string LevelText(const admin::ClusterStatusResponse& status) {
 void PrintCluster(const admin::ClusterStatusResponse& status, std::ostream& out) {
   out << format("cluster {}, as node {} sees it (*); feature level {}\n{}\n\n",
                 Shown(status.cluster_id()), status.node_id(), LevelText(status),
-                NodeNames(status.nodes()).In(DescribeFaultTolerance(status)));
+                MemberNames(status.nodes()).In(DescribeFaultTolerance(status)));
   PrintNodes(status, out);
   out << '\n';
   Table groups({{"GROUP"},
@@ -336,7 +336,7 @@ void AddRemove(CLI::App& cluster, Session& session) {
     admin::ClusterStatusResponse status;
     if (session.from_terminal() && !session.Call(&admin::Admin::Stub::ClusterStatus, {}, &status))
       return;
-    const std::string action = "Remove node " + NodeNames(status.nodes()).Of(id);
+    const std::string action = "Remove node " + MemberNames(status.nodes()).Of(id);
     if (!ConfirmUnlessDeliberate(session, *remove, action)) return;
     admin::ClusterMembersResponse response;
     if (!session.Call(&admin::Admin::Stub::ClusterRemove, *request, &response)) return;

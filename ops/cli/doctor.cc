@@ -17,7 +17,7 @@ namespace {
 constexpr double kDoctorSeconds = 600;
 constexpr size_t kDoctorTextMax = 4096;  // Holds a DKIM record.
 
-void PrintDiagnosis(const admin::DiagnoseResponse& response, const NodeNames& names,
+void PrintDiagnosis(const admin::DiagnoseResponse& response, const MemberNames& names,
                     std::ostream& out) {
   std::string subject;
   std::vector<std::string> records;

@@ -199,7 +199,7 @@ void PrintRestarted(Session& session, const admin::StatusResponse& status) {
   WarnOfClosedPorts(session);
   if (session.json()) return session.PrintJson(status);
   session.out() << format("restarted: node {} runs version {}{}\n",
-                          NodeNames::Text(status.node_id(), status.hostname()),
+                          MemberNames::Text(status.node_id(), status.hostname()),
                           Shown(status.version()), status.store_only() ? "" : " and accepts mail");
 }
 

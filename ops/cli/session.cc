@@ -136,8 +136,8 @@ std::optional<admin::ClusterStatusResponse> Session::AskCluster() {
   return cluster;
 }
 
-const NodeNames& Session::Names() {
-  static const NodeNames kNone;
+const MemberNames& Session::Names() {
+  static const MemberNames kNone;
   if (!names_ && channel_ != nullptr)
     names_.emplace(AskCluster().value_or(admin::ClusterStatusResponse()).nodes());
   return names_ ? *names_ : kNone;
@@ -147,7 +147,8 @@ void Session::TellWhere() {
   if (json() || std::exchange(told_where_, true)) return;
   const std::optional<admin::ClusterStatusResponse> cluster = AskCluster();
   const std::string where = cluster ? WhereItHolds(*cluster) : "";
-  if (!where.empty()) err() << "note: committed " << NodeNames(cluster->nodes()).In(where) << '\n';
+  if (!where.empty())
+    err() << "note: committed " << MemberNames(cluster->nodes()).In(where) << '\n';
 }
 
 void Session::PreferLocalNode() {
@@ -344,7 +345,7 @@ bool Session::Accept(const grpc::Status& status) {
 
 void Session::Fail(std::string_view text) {
   const std::string shown = Shown(text);
-  err() << "holdfast: " << (NodeNames::AreNeededIn(shown) ? Names().In(shown) : shown) << '\n';
+  err() << "holdfast: " << (MemberNames::AreNeededIn(shown) ? Names().In(shown) : shown) << '\n';
   exit_code_ = kFailed;
 }
 

@@ -218,7 +218,7 @@ class Session {
   void NoteVersion(std::string_view running);
 
   // The members' host names. Empty before the first call, and if the node does not answer at once.
-  const NodeNames& Names();
+  const MemberNames& Names();
 
   // On which nodes a change holds already; for people.
   void TellWhere();
@@ -273,7 +273,7 @@ class Session {
   std::chrono::system_clock::time_point deadline_;
   std::shared_ptr<grpc::Channel> channel_;
   std::string connected_address_;
-  std::optional<NodeNames> names_;
+  std::optional<MemberNames> names_;
   int exit_code_ = kDone;
   bool quiet_ = false;  // Ask() connects.
   bool told_where_ = false;

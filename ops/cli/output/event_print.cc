@@ -48,7 +48,7 @@ void AddEnvelope(const admin::MailEvent& event, Line& line) {
   line.Add("to", to);
 }
 
-void AddAcceptance(const admin::MailEvent& event, const NodeNames& names, Line& line) {
+void AddAcceptance(const admin::MailEvent& event, const MemberNames& names, Line& line) {
   AddEnvelope(event, line);
   line.Add("rules", format("{}", fmt::join(event.rules(), ", ")));
   line.Add("original sender", event.original_sender());
@@ -95,7 +95,7 @@ void AddAnswer(const admin::MailEvent& event, const EventStyle& style, Line& lin
     line.Add("next attempt", MomentText(event.next_attempt(), style.zone));
 }
 
-void AddRejection(const admin::MailEvent& event, const NodeNames& names, Line& line) {
+void AddRejection(const admin::MailEvent& event, const MemberNames& names, Line& line) {
   AddEnvelope(event, line);
   EventStyle style;
   style.with_recipient = false;

@@ -21,7 +21,7 @@ struct EventStyle {
   // Include the queue id and the recipient, for lists that mix several.
   bool with_message = false;
   bool with_recipient = false;
-  NodeNames names = {};
+  MemberNames names = {};
 };
 
 std::string EventLine(const admin::MailEvent& event, const EventStyle& style);

@@ -54,16 +54,16 @@ std::vector<NodeMention> NodeMentionsIn(std::string_view text) {
 
 }  // namespace
 
-std::string NodeNames::Text(uint64_t id, std::string_view hostname) {
+std::string MemberNames::Text(uint64_t id, std::string_view hostname) {
   if (hostname.empty() || hostname.starts_with('[')) return std::to_string(id);
   return format("{} ({})", id, Shown(hostname));
 }
 
-std::string NodeNames::Of(uint64_t id) const {
+std::string MemberNames::Of(uint64_t id) const {
   return names_.contains(id) ? Text(id, names_.at(id)) : std::to_string(id);
 }
 
-std::string NodeNames::In(std::string_view text) const {
+std::string MemberNames::In(std::string_view text) const {
   std::map<uint64_t, std::string> unused = names_;
   std::string named;
   size_t copied = 0;
@@ -76,6 +76,6 @@ std::string NodeNames::In(std::string_view text) const {
   return named.append(text.substr(copied));
 }
 
-bool NodeNames::AreNeededIn(std::string_view text) { return !NodeMentionsIn(text).empty(); }
+bool MemberNames::AreNeededIn(std::string_view text) { return !NodeMentionsIn(text).empty(); }
 
 }  // namespace holdfast::cli

@@ -1,5 +1,5 @@
 // ops/cli/output/node_names.h
-// NodeNames shows people a node's host name beside its id. Nodes write only the id into their
+// MemberNames shows people a node's host name beside its id. Nodes write only the id into their
 // messages, because those are stored, passed between releases, and part of the JSON output.
 // Threads: a value.
 #pragma once
@@ -11,12 +11,12 @@
 
 namespace holdfast::cli {
 
-class NodeNames {
+class MemberNames {
  public:
-  NodeNames() = default;
+  MemberNames() = default;
   // `nodes`: messages with a node_id and a hostname.
   template <typename Nodes>
-  explicit NodeNames(const Nodes& nodes) {
+  explicit MemberNames(const Nodes& nodes) {
     for (const auto& one : nodes) names_[one.node_id()] = one.hostname();
   }
 

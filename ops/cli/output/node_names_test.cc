@@ -7,7 +7,7 @@
 namespace holdfast::cli {
 namespace {
 
-NodeNames SomeNodeNames() {
+MemberNames SomeNodeNames() {
   admin::ClusterStatusResponse cluster;
   uint64_t id = 0;
   for (const char* const name : {"a.test", "b\x1b.test", "[127.0.0.1]", ""}) {
@@ -15,11 +15,11 @@ NodeNames SomeNodeNames() {
     one.set_node_id(++id);
     one.set_hostname(name);
   }
-  return NodeNames(cluster.nodes());
+  return MemberNames(cluster.nodes());
 }
 
 TEST(NodeNamesTest, TheFirstMentionGetsTheName) {
-  const NodeNames names = SomeNodeNames();
+  const MemberNames names = SomeNodeNames();
   EXPECT_EQ(names.In("Node 1: start node 1."), "Node 1 (a.test): start node 1.");
   EXPECT_EQ(names.In("nodes 1, 3 or 2"), "nodes 1 (a.test), 3 or 2 (b?.test)");
   EXPECT_EQ(names.In("`x`: node 1 and 2 more"), "`x`: node 1 (a.test) and 2 more");

@@ -48,7 +48,7 @@ std::string Padded(std::string_view text, size_t width) {
 
 void PrintConcerns(const admin::OverviewResponse& overview, std::ostream& out) {
   if (overview.concerns().empty()) return;
-  const NodeNames names(overview.nodes());
+  const MemberNames names(overview.nodes());
   size_t width = 0;
   for (const admin::Concern& one : overview.concerns()) {
     width = std::max(width, std::min(names.In(one.subject()).size(), kSubjectMax));
@@ -177,7 +177,7 @@ void PrintOverviewDestinations(const admin::OverviewResponse& overview, std::ost
 
 void PrintOverview(const admin::OverviewResponse& overview, std::ostream& out) {
   out << format("{}  {}  {}\n", Shown(overview.name()),
-                Shown(NodeNames(overview.nodes()).In(overview.headline())),
+                Shown(MemberNames(overview.nodes()).In(overview.headline())),
                 TimeText(overview.at()));
   // A removed node has no figures.
   if (overview.nodes().empty()) return;

@@ -57,7 +57,7 @@ void AddWrapped(std::string_view label, std::string_view value, size_t width,
 // An empty `subject` selects all findings.
 void AddFindings(const admin::OverviewResponse& overview, const std::string& subject, size_t width,
                  std::vector<ScreenLine>& lines) {
-  const NodeNames names(overview.nodes());
+  const MemberNames names(overview.nodes());
   for (const admin::Concern& one : overview.concerns()) {
     if (!subject.empty() && one.subject() != subject) continue;
     lines.emplace_back();
@@ -134,7 +134,7 @@ std::vector<ScreenLine> TopView::Lines(size_t height, size_t width) const {
   std::vector<ScreenLine> lines;
   if (!problem_.empty()) lines.push_back({Shown(problem_), ScreenLine::kReverse});
   lines.push_back({format("{}  {}", Shown(sorted.name()), TimeText(sorted.at()))});
-  lines.push_back({Shown(NodeNames(sorted.nodes()).In(sorted.headline())), ScreenLine::kBold});
+  lines.push_back({Shown(MemberNames(sorted.nodes()).In(sorted.headline())), ScreenLine::kBold});
   AddSection(PrintOverviewQueue, sorted, lines);
   AddSection(PrintOverviewNodes, sorted, lines);
   const int selected = SelectedIn(sorted);

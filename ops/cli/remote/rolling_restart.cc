@@ -62,7 +62,7 @@ class RollingRestart {
                  const std::function<void(const std::string&)>& say, const RemoteNode& first)
       : options_(options),
         context_(context),
-        say_([&say, names = NodeNames(first.cluster.nodes())](const std::string& line) {
+        say_([&say, names = MemberNames(first.cluster.nodes())](const std::string& line) {
           say(names.In(line));
         }),
         cluster_(first.cluster),
@@ -385,7 +385,7 @@ absl::Status RunRollingRestart(const RollingOptions& options, const admin::Admin
   const absl::Status status = RollingRestart(options, context, say, first).Run(report);
   report->set_done(status.ok());
   return status.ok() ? status
-                     : absl::AbortedError(NodeNames(first.cluster.nodes()).In(Message(status)));
+                     : absl::AbortedError(MemberNames(first.cluster.nodes()).In(Message(status)));
 }
 
 absl::Status RestartRemoteNode(const RollingOptions& options, const admin::AdminBundle& context,
@@ -393,7 +393,7 @@ absl::Status RestartRemoteNode(const RollingOptions& options, const admin::Admin
   HOLDFAST_ASSIGN_OR_RETURN(const RemoteNode node, ChooseNode({context.addresses(0)}, context));
   const absl::Status status = RollingRestart(options, context, say, node).RunOnFirstNode();
   return status.ok() ? status
-                     : absl::AbortedError(NodeNames(node.cluster.nodes()).In(Message(status)));
+                     : absl::AbortedError(MemberNames(node.cluster.nodes()).In(Message(status)));
 }
 
 }  // namespace holdfast::cli
