@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
 
 import acme_proxy
 import cases
@@ -84,11 +85,16 @@ def public_key(pem):
                           check=True).stdout
 
 
+def wait_for_secrets_key(world: World) -> None:
+    command = ("enable", "--acme-directory", world.front.directory, "--accept-terms")
+    wait_until(lambda: "needs --acme-authority" in world.acme(*command, code=1),
+               60, "all nodes report the secrets key, and the unknown CA is refused", poll=0.5)
+
+
 def bad_settings(world):
     url = world.front.directory
     good = ("--accept-terms", "--acme-authority", world.front.authority)
-    wait_until(lambda: "needs --acme-authority" in world.acme("enable", "--acme-directory", url, good[0], code=1),
-               60, "all nodes report the secrets key, and the unknown CA is refused", poll=0.5)
+    wait_for_secrets_key(world)
     for arguments, words in [((url,), "--accept-terms"),
                              ((url, "--accept-terms", "--acme-authority", world.ca.key), "expected PEM certificates"),
                              ((url.replace("https", "http"), *good), "only https"),
@@ -140,6 +146,9 @@ def outage(world):
 
 
 def orderer_dies(world):
+    wait_for_secrets_key(world)
+    world.acme("enable", "--acme-directory", world.front.directory, "--acme-authority", world.front.authority,
+               "--accept-terms", "--shared-name", SHARED, "--wait", "90s")
     front, before, orders = world.front, world.served(SHARED), world.front.orders()
     seen, orderer = len(front.requests), world.cluster.nodes[1]
     logged = orderer.log_text().count("event=acme_ordered")
@@ -232,8 +241,8 @@ def renewal(world):
         expect("ACME is off" in world.acme("disable"), "disable")
 
 
-def main():
-    counter = cases.Cases()
+def run_story(counter: cases.Cases, *steps: tuple[str, Callable[[World], None]]) -> None:
+    """On a new cluster with a new CA, until a step fails."""
     zone = {name: dns_responder.Answer(((dns_responder.A, f"127.0.0.{number}"),))
             for number, name in [*enumerate([*HOSTS, "node4.test"], 1), (3, SHARED), (4, LATE)]}
     with tempfile.TemporaryDirectory() as temporary, dns_responder.Responder(zone) as responder:
@@ -243,20 +252,26 @@ def main():
             cluster.start()
             world = World(folder, cluster, ca, acme_proxy.Proxy(*certs.self_signed(folder)), dns)
             world.front.forward_to(ca)
-            for name, case in [
-                    ("settings that cannot work are refused", bad_settings),
-                    ("a bad name, and a leader that cannot reach the CA, block no other name", first_orders),
-                    ("a new node gets a certificate, and ends the backoff of a shared name", node_joins),
-                    ("an outage keeps certificate, order and key, and Retry-After is honoured", outage),
-                    ("another node completes the order of a killed one", orderer_dies),
-                    ("a replacement serves the stored certificate", replacement),
-                    ("an imported certificate is left alone", imported),
-                    ("an account that the CA has lost is replaced, with a new key", lost_account),
-                    ("a trial with an untrusted CA replaces no trusted certificate", staging),
-                    ("another CA replaces the certificates, which are then renewed unattended", renewal)]:
+            for name, case in steps:
                 if not counter.run(name, case, world):
                     cluster.print_logs()
                     break
+
+
+def main():
+    counter = cases.Cases()
+    run_story(counter,
+              ("settings that cannot work are refused", bad_settings),
+              ("a bad name, and a leader that cannot reach the CA, block no other name", first_orders),
+              ("a new node gets a certificate, and ends the backoff of a shared name", node_joins),
+              ("an outage keeps certificate, order and key, and Retry-After is honoured", outage),
+              ("an imported certificate is left alone", imported),
+              ("an account that the CA has lost is replaced, with a new key", lost_account),
+              ("a trial with an untrusted CA replaces no trusted certificate", staging),
+              ("another CA replaces the certificates, which are then renewed unattended", renewal))
+    run_story(counter,
+              ("another node completes the order of a killed one", orderer_dies),
+              ("a replacement serves the stored certificate", replacement))
     return counter.finish()
 
 

@@ -187,7 +187,6 @@ CASES = (
     ("a receiver refuses us", blocked_address),
     ("a user is stopped", stopped_user),
     ("the board's queries", board),
-    ("a node is killed, and comes back", killed_node),
 )
 
 
@@ -201,6 +200,7 @@ def main():
         for name, function in CASES:
             counter.run(name, function, here)
         counter.run("the list of metrics", metrics_are_listed, here, options.write)
+        counter.run("a node is killed, and comes back", killed_node, here)
     return counter.finish()
 
 

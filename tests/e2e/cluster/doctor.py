@@ -90,9 +90,10 @@ class World(cluster_module.Cluster):
 
     def restart(self, number, old, new):
         node = self.nodes[number - 1]
-        node.kill()
+        expect_equal(node.terminate(), 0, "exit code of the stop")
         node.config.write_text(node.config.read_text().replace(old, new))
         node.start()
+        self.settle()
 
     def mailing(self, *flags):
         (self.folder / "list.csv").write_text("email\nanna@one.example\n")

@@ -12,13 +12,13 @@ import contextlib
 import itertools
 import pathlib
 import re
-import shlex
 import shutil
 import smtplib
 import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
 
 import bench_links
 import cases
@@ -42,6 +42,12 @@ routes {{ destination: ".dns.test" next_hop: "mx" }}
 destinations {{ destination: "down.test" retry {{ expiry: "0s" }} }}
 destinations {{ destination: "short.test" retry {{ expiry: "0s" }} }}
 """
+
+
+def remove_faults(links: netns.Links) -> None:
+    links.heal()
+    for number in bench_links.NUMBERS:
+        subprocess.run([*links.host(number).enter, "nft", "flush", "ruleset"], check=True)
 
 
 class World:
@@ -99,14 +105,9 @@ class World:
 
     def repair(self):
         """Removes all faults, and waits until every node leads its share again."""
-        self.cluster.links.heal()
-        for number in bench_links.NUMBERS:
-            subprocess.run([*self.cluster.links.host(number).enter, "nft", "flush", "ruleset"], check=True)
+        remove_faults(self.cluster.links)
         start = time.monotonic()
         self.cluster.wait_spread()
-        # A reused connection that stalls also pauses its address, and the next case's mail would then avoid it.
-        for action in self.cluster.node(1).cli_json("action", "list")["actions"]:
-            self.cluster.node(1).cli(*shlex.split(action["command"])[1:])
         return time.monotonic() - start
 
 
@@ -292,7 +293,27 @@ def all_accept_with_one_link_cut(world):
 def all_accept_while_one_node_cannot_connect_to_another(world):
     first = world.cluster.links.host(1).address
     world.firewall(2, "output", f"ip daddr {first} tcp dport {chaos_world.TRANSPORT_PORT} drop")
-    return f"the last refusal came {all_accept(world):.1f} s after the cut"
+    seconds = all_accept(world)
+    return f"the last refusal came {seconds:.1f} s after the cut; groups back {world.repair():.0f} s after the repair"
+
+
+def on_own_cluster(case: Callable[[World], str | None], links: netns.Links, drop: bool) -> str | None:
+    remove_faults(links)
+    zone: dict[str, dns_responder.Answer] = {}
+    options = harness.NodeOptions(
+        routes={"*": f"[{netns.HUB}]:25"}, retry_waits=("1h",), expiry="5d", policy_extra=POLICY,
+        node_extra=f'secrets_key_file: "{KEY_FILE}" resolver {{ forwarders: "{netns.HUB}" }}\n')
+    with tempfile.TemporaryDirectory() as folder, \
+            sink_module.Sink(sink_module.SinkOptions(address=netns.HUB), 25) as sink, \
+            dns_responder.Responder(zone, netns.HUB, 53, ttl=1), \
+            chaos_world.Cluster(3, options, links, pathlib.Path(folder)) as cluster:
+        key = pathlib.Path(folder) / KEY_FILE
+        tools.create_secrets_key(key)
+        for node in cluster.nodes:
+            shutil.copy(key, node.directory / KEY_FILE)
+        cluster.start()
+        cluster.settle()
+        return case(World(cluster, sink, zone, drop))
 
 
 def main():
@@ -302,26 +323,12 @@ def main():
     arguments = parser.parse_args()
     netns.require()
     counter = cases.Cases(arguments.only)
-    zone = {}
-    options = harness.NodeOptions(
-        routes={"*": f"[{netns.HUB}]:25"}, retry_waits=("1h",), expiry="5d", policy_extra=POLICY,
-        node_extra=f'secrets_key_file: "{KEY_FILE}" resolver {{ forwarders: "{netns.HUB}" }}\n')
-    with netns.Links() as links, tempfile.TemporaryDirectory() as folder, \
-            sink_module.Sink(sink_module.SinkOptions(address=netns.HUB), 25) as sink, \
-            dns_responder.Responder(zone, netns.HUB, 53, ttl=1), \
-            chaos_world.Cluster(3, options, links, pathlib.Path(folder)) as cluster:
-        key = pathlib.Path(folder) / KEY_FILE
-        tools.create_secrets_key(key)
-        for node in cluster.nodes:
-            shutil.copy(key, node.directory / KEY_FILE)
-        cluster.start()
-        world = World(cluster, sink, zone, arguments.drop)
+    with netns.Links() as links:
         for case in (a_receiver_that_is_down_for_all_moves_nothing, a_node_without_port_25_hands_over,
                      a_node_without_a_resolver_hands_over, a_node_without_the_secrets_key_hands_over,
                      all_accept_with_one_link_cut, all_accept_while_one_node_cannot_connect_to_another,
                      mail_is_accepted_while_all_groups_move):
-            world.repair()
-            counter.run(case.__name__.replace("_", " "), case, world)
+            counter.run(case.__name__.replace("_", " "), on_own_cluster, case, links, arguments.drop)
     return counter.finish()
 
 

@@ -106,6 +106,8 @@ def an_unreadable_body_is_repaired(world):
 
 
 def a_node_with_an_unreadable_table_does_not_count(world):
+    world.send(20)
+    world.restart()
     first, second, third = world.nodes
     table = max(second.data.glob("store/*.sst")).stat()
     second.faults.fail_reads(table.st_ino, table.st_size - 1)  # Only the scrub reads the footer of an open table.
@@ -120,6 +122,7 @@ def a_node_with_an_unreadable_table_does_not_count(world):
     cases.wait_until(lambda: third.metric("holdfast_nodes_may_fail") == 0, PATIENCE, "the metric")
     expect_equal(scrub(first)[0], 0, "exit code once the table is readable")
     cases.wait_until(lambda: third.metric("holdfast_nodes_may_fail") == 1, PATIENCE, "the node counts again")
+    world.deliver(second)
 
 
 def two_damaged_copies_are_repaired_before_the_third_is_lost(world):
@@ -160,11 +163,13 @@ def main():
     with netns.Links() as links:
         for case in (a_single_node_holds_only_the_damaged_message, the_schedule_and_a_running_scrub_survive_restarts):
             counter.run(case.__name__.replace("_", " "), case, links)
-        # Each of these continues with the mail of the one before.
+        with damage_world.started(links, 3, PLAIN) as world:
+            counter.run("three nodes: a node with an unreadable table does not count",
+                        a_node_with_an_unreadable_table_does_not_count, world)
+        # One story: its last step delivers the copies that the steps before it have repaired.
         with damage_world.started(links, 3, PLAIN) as world:
             for case in (reclaiming_space_repairs_from_a_peer, a_clean_stop_does_not_need_the_log,
                          a_copy_that_returns_releases_the_message, an_unreadable_body_is_repaired,
-                         a_node_with_an_unreadable_table_does_not_count,
                          two_damaged_copies_are_repaired_before_the_third_is_lost):
                 counter.run("three nodes: " + case.__name__.replace("_", " "), case, world)
     return counter.finish()

@@ -14,6 +14,7 @@ import membership
 from cases import expect, expect_equal, wait_until
 
 SECONDS = 60
+POLICY = 'keep_subjects: true streams { name: "news" }'
 
 
 def send(node, recipient, fields=""):
@@ -117,6 +118,7 @@ def survives_a_crash(world):
 
 
 def survives_a_replacement(world):
+    counts_each_outcome(world)
     with trickle(world.node(1)):
         world.node(3).kill()
         wait_complete(membership.join(world, world.node(1), 4, "--replaces", "3"))
@@ -136,10 +138,11 @@ def lists_the_oldest_first(world):
 
 def main():
     counter = cases.Cases()
-    with cluster_world.started(counter, policy_extra='keep_subjects: true streams { name: "news" }') as world:
+    with cluster_world.started(counter, policy_extra=POLICY) as world:
         counter.run("every node counts each outcome", counts_each_outcome, world)
         counter.run("a crashed node copies what it has lost", survives_a_crash, world)
-        counter.run("a new node has the same figures and warnings", survives_a_replacement, world)
+    counter.run("a new node has the same figures and warnings", lambda: cluster_world.on_own_cluster(
+        survives_a_replacement, policy_extra=POLICY))
     counter.run("the queue is listed oldest first, with subjects", lambda: cluster_world.on_own_cluster(
         lists_the_oldest_first, policy_extra="keep_subjects: true", steady_leaders=True))
     return counter.finish()

@@ -5,7 +5,6 @@
 """
 
 import argparse
-import contextlib
 import errno
 import itertools
 import os
@@ -23,15 +22,6 @@ from chaos_disks import Operation
 
 OPERATIONS = (*Operation, Operation.CHANGE, Operation.ALL)
 DAMAGE_SECONDS = 60  # A read error that lasts so long counts as damage.
-
-
-@contextlib.contextmanager
-def site_with_mail(links):
-    with chaos_machines.started(links) as site:
-        site.enqueue(6)
-        site.write_tables()
-        site.enqueue(6)
-        yield site
 
 
 def is_reported(site, words):
@@ -73,25 +63,6 @@ def an_operation_fails(site, operation, error):
     site.wait(lambda: not is_reported(site, words), "the report ends")
     expect_no_rebuild(site)
     expect(set(node.exits) <= {1, 75}, f"exit codes: {node.exits}")
-
-
-def run_range(counter, links, pairs, only):
-    """The cases share a cluster until one fails."""
-    sites = []
-
-    def run(operation, error, is_last):
-        site, stack = sites.pop() if sites else (None, contextlib.ExitStack())
-        with stack:
-            site = site or stack.enter_context(site_with_mail(links))
-            an_operation_fails(site, operation, error)
-            if is_last:
-                site.deliver_all()
-            else:
-                sites.append((site, stack.pop_all()))
-    named = {f"{operation.name} fails with {errno.errorcode[error]}": (operation, error) for operation, error in pairs}
-    names = [name for name in named if only in name]
-    for name in names:
-        counter.run(name, run, *named[name], name == names[-1])
 
 
 def fail_all_syncs(site, identity):
@@ -176,9 +147,12 @@ def the_inodes_are_used_up(site):
     expect(site.relays([node]), f"nodes 1 and 2 have no quorum\n{site.describe()}")
 
 
-def on_a_new_site(links, case):
-    with site_with_mail(links) as site:
-        case(site)
+def on_a_new_site(links, case, *arguments):
+    with chaos_machines.started(links) as site:
+        site.enqueue(6)
+        site.write_tables()
+        site.enqueue(6)
+        case(site, *arguments)
         site.deliver_all()
 
 
@@ -193,7 +167,9 @@ def main():
     errors = random.Random(options.seed).sample(chaos_disks.ERRORS, len(chaos_disks.ERRORS))
     pairs = itertools.product(OPERATIONS, errors) if options.all else zip(OPERATIONS, itertools.cycle(errors))
     with netns.Links() as links:
-        run_range(counter, links, pairs, options.only)
+        for operation, error in pairs:
+            counter.run(f"{operation.name} fails with {errno.errorcode[error]}", on_a_new_site, links,
+                        an_operation_fails, operation, error)
         for case in (syncs_fail_on_all_nodes, what_failed_to_sync_is_written_again, a_table_cannot_be_read,
                      the_inodes_are_used_up, no_file_can_be_read_for_over_a_minute):
             run = counter.run_long if case is no_file_can_be_read_for_over_a_minute else counter.run

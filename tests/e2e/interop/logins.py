@@ -334,10 +334,12 @@ def on_every_node(nodes, sink):
 
 def stop_holds_everywhere(nodes, _sink):
     first, second = nodes.nodes[1:]
-    with session(second.smtp_port, "billing") as client:
+    first.cli("user", "add", "phished", "--senders", "@shop.example", "--password-stdin", input_text=PASSWORD)
+    nodes.settle()
+    with session(second.smtp_port, "phished") as client:
         expect_equal(client.mail(SENDER)[0], 250, "MAIL before the stop")
         client.docmd("RSET")
-        first.cli("user", "stop", "billing", "--reason", "phished")
+        first.cli("user", "stop", "phished", "--reason", "phished")
 
         def refused():
             code = client.mail(SENDER)[0]
@@ -350,8 +352,8 @@ def run_cluster(counter):
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, sink_module.Sink() as sink:
         with cluster_module.Cluster(3, secured_options(directory, sink)) as nodes:
             nodes.start()
-            counter.run("login: on every node, just after the one that made the user died", on_every_node, nodes, sink)
             counter.run("login: a stop holds on all nodes within 2 s", stop_holds_everywhere, nodes, sink)
+            counter.run("login: on every node, just after the one that made the user died", on_every_node, nodes, sink)
 
 
 def run(counter):

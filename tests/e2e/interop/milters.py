@@ -335,9 +335,9 @@ def main():
         counter.run("like Postfix: accepted at MAIL", lambda: same_as_postfix(world, [], sender="accept@back.test"))
         counter.run("like Postfix: one recipient is refused",
                     lambda: same_as_postfix(world, [], recipients=["refused@one.test", "user@one.test"]))
-        for case in (refusals_like_postfix, one_session, killed_and_restarted, quarantine, discard,
+        for case in (refusals_like_postfix, one_session, quarantine, discard,
                      client_name_and_macros, untrusted_only, large_content_waits_in_a_file, failures_never_accept,
-                     when_down, stop_while_a_filter_hangs, three_nodes):
+                     when_down, stop_while_a_filter_hangs, three_nodes, killed_and_restarted):
             counter.run(case.__name__.replace("_", " "), case, world)
     return counter.finish()
 

@@ -207,7 +207,8 @@ def all_know_it_without_its_server_and_without_who_fetched_it(case: Case) -> str
 
 
 def without_a_way_to_https_no_mail_waits(case: Case) -> str:
-    """The web server is still away, and looks like a firewall: after some domains nobody asks for the next one's."""
+    """The web server is away, and looks like a firewall: after some domains nobody asks for the next one's."""
+    case.world.web.stop()
     node, domains = case.cluster.nodes[0], [f"far{number}.example" for number in range(1, 7)]
     for domain in domains:
         case.world.zone.add_domain(domain, (PLAIN,), "1")
@@ -257,9 +258,13 @@ def main() -> int:
                         an_exception_lets_it_out_until_its_end, expiry_returns_it_with_the_reason,
                         one_that_is_tested_holds_nothing_up, what_nobody_can_use_is_none,
                         postfix_mta_sts_resolver_agrees, another_id_brings_another_policy,
-                        all_know_it_without_its_server_and_without_who_fetched_it,
-                        without_a_way_to_https_no_mail_waits):
+                        all_know_it_without_its_server_and_without_who_fetched_it):
                 counter.run(one.__name__.replace("_", " "), one, case)
+        world.options.steady_leaders = True
+        with cluster_module.Cluster(3, world.options) as cluster:
+            cluster.start()
+            counter.run("without a way to https no mail waits", without_a_way_to_https_no_mail_waits,
+                        Case(world, cluster))
     return counter.finish()
 
 

@@ -256,7 +256,7 @@ def bought_list(nodes):
     return user["stopped_reason"]
 
 
-def run(counter):
+def run_on_new_cluster(counter, *named_cases):
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, \
             sink_module.Sink(sink_module.SinkOptions(defer_tries=1000)) as sink:
         options = smtp_auth.secured_options(directory, sink)
@@ -264,11 +264,17 @@ def run(counter):
         with cluster_module.Cluster(3, options) as nodes:
             nodes.start()
             nodes.nodes[0].cli("user", "add", "billing", "--password-stdin", input_text=smtp_auth.PASSWORD)
-            for name, case in (("a client at three nodes at once stays within its limit", three_at_once),
-                               ("and when a node dies and comes back", a_node_dies),
-                               ("recipients and size of one message", in_one_message),
-                               ("connections", connections),
-                               ("guessing is slowed on all nodes", guessing),
-                               ("a client that is known by its network", by_network),
-                               ("who sends to nobody is stopped", bought_list)):
+            nodes.settle()
+            for name, case in named_cases:
                 counter.run(f"senders: {name}", case, nodes)
+
+
+def run(counter):
+    """The last case of each cluster takes a node down."""
+    run_on_new_cluster(counter, ("a client at three nodes at once stays within its limit", three_at_once),
+                       ("recipients and size of one message", in_one_message),
+                       ("connections", connections),
+                       ("guessing is slowed on all nodes", guessing))
+    run_on_new_cluster(counter, ("a client that is known by its network", by_network),
+                       ("who sends to nobody is stopped", bought_list),
+                       ("a limit holds when a node dies and comes back", a_node_dies))
