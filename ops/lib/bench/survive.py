@@ -10,12 +10,13 @@ Afterwards, a node that is delivering a backlog is killed --crashes times, and t
 """
 
 import argparse
+import contextlib
 import math
 import pathlib
 import statistics
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import cases
@@ -27,6 +28,8 @@ import holdfast_bench
 import sink as sink_module
 
 DRAIN_SECONDS = 120
+# A node that keeps crashing waits longer and longer for its groups.
+RUNS_PER_CLUSTER = 4
 # The load's own domain: the mail that waits for its node's death goes to another sink.
 DOMAIN = "load.test"
 
@@ -84,20 +87,25 @@ class Trials:
         return f"accepted {result['accepted']} ({rate:.0f} a second), delivered {result['delivered']}, nothing lost"
 
 
-def run(options: argparse.Namespace, machine: str) -> int:
-    print(f"machine: {machine}")
-    print(f"{options.rate} messages a second of {options.bytes} bytes to two of three nodes, {options.sessions} "
-          f"connections, {options.seconds} s each", flush=True)
-    calm, killed, late = [], [], []
+@contextlib.contextmanager
+def started(options: argparse.Namespace) -> Iterator[Trials]:
     with holdfast_bench.Sink() as bulk, sink_module.Sink(sink_module.SinkOptions(keep_content=False)) as sink:
         routes = {"*": f"[127.0.0.1]:{sink.port}", DOMAIN: f"[127.0.0.1]:{bulk.port}"}
         node_options = harness.NodeOptions(routes=routes, connections_per_destination_max=50, steady_leaders=False)
         with cluster_module.Cluster(3, node_options) as cluster:
             cluster.start()
-            trials = Trials(failover.Room(cluster, sink), bulk, options)
-            for number in range(options.runs):
-                if number % 4 == 0:
-                    calm.append(trials.run(kill=False)[0])
+            yield Trials(failover.Room(cluster, sink), bulk, options)
+
+
+def run(options: argparse.Namespace, machine: str) -> int:
+    print(f"machine: {machine}")
+    print(f"{options.rate} messages a second of {options.bytes} bytes to two of three nodes, {options.sessions} "
+          f"connections, {options.seconds} s each", flush=True)
+    calm, killed, late = [], [], []
+    for begin in range(0, options.runs, RUNS_PER_CLUSTER):
+        with started(options) as trials:
+            calm.append(trials.run(kill=False)[0])
+            for number in range(begin, min(begin + RUNS_PER_CLUSTER, options.runs)):
                 gap, first = trials.run(kill=True)
                 killed.append(gap)
                 late.append(first)
