@@ -25,6 +25,9 @@ DOMAIN = "fernway.example"
 
 def trial(options: argparse.Namespace) -> int:
     with installed.Site(local=True, domain="provider.example") as site:
+        # Without a TTL, because the node asks for the DKIM record before it is published. Site has its own /etc.
+        site.enter_context(dns_responder.Responder(site.zone, "127.0.0.1", 53, ttl=0))
+        pathlib.Path("/etc/resolv.conf").write_text("nameserver 127.0.0.1\n")
         both = site.home / "provider.pem"
         both.write_text("".join(pathlib.Path(path).read_text() for path in site.tls[1:]))
         password = secrets.token_urlsafe()
@@ -59,7 +62,7 @@ def smarthost(options: argparse.Namespace) -> int:
         ca = site.enter_context(pebble.Pebble(site.home, 80, f"{netns.HUB}:53", netns.HUB))
         first = site.setup("--next-hop", site.next_hop, "--acme", "--accept-terms", "--acme-directory", ca.directory,
                            "--acme-authority", str(ca.authority), "--shared-name", site.shared_name, "--submission",
-                           "--console", "--test-mail")
+                           "--console", "--trust", "192.0.2.0/24", "--test-mail")
         site.grow()
         site.zone[site.shared_name] = everyone
         cases.wait_until(lambda: [one["state"] for one in first.cli_json("acme", "status")["names"]] == ["VALID"] * 4,

@@ -32,8 +32,15 @@ export const dialogs = {
     assert.equal(await entries.count(), 12);
     await user.click(user.sidebar.getByText("More features"));
     await user.go("Suppressions");
+    await user.settle();
     await user.picture("more features");
     await user.audit();
+    await user.open("settings?tab=other");
+    await user.control("Milters").waitFor();
+    await user.picture("unused settings");
+    await user.click("Dead letters");
+    await user.sees("7d (default)");
+    await user.open("suppressions");
     await user.click("Add suppression");
     await user.fill("Address", "gone@inbox.example");
     await user.confirm();

@@ -29,15 +29,19 @@ export const dialogs = {
     await root.click("Close dialog");
     await root.open();
     await root.submit("Add user", { Name: "shop" });
+    const auth = { user: "shop", pass: await root.copied("password") };
+    await root.sees("2525");
+    await root.picture("trial user");
     await overviewSays("2 of 6 done");
     await root.submit("Add sending domain", { Domain: "first.example" });
     await overviewSays("The key of first.example signs once");
     await root.click("Show DNS records");
-    const [{ name, value }] = (await node.json("dkim", "list")).keys[0].records;
+    const [{ name, value }] = (await node.json("dkim", "list", "first.example")).keys[0].records;
     await root.sees(value);
     writeFileSync(settings.recordFile, JSON.stringify([name, value]));
     await node.until(() => !existsSync(settings.recordFile), "the record is published");
     await root.click("Check DNS");
+    await root.sees(/^signing$/);
     await overviewSays("3 of 6 done");
     // Somebody else creates the first policy while this change is on its way.
     await root.page.route(
@@ -80,7 +84,7 @@ export const dialogs = {
     await root.sees("5 of 6 done");
     await root.click("Show ports");
     await root.sees("SMTP", root.row("127.0.0.1:2525"));
-    const { id } = await node.send({ from: "shop@first.example", to: "jane@inbox.example" });
+    const { id } = await node.send({ from: "shop@first.example", to: "jane@inbox.example" }, { auth, forceAuth: true });
     await root.open(`messages?id=${id}`);
     await root.sees(`Delivered to ${Host}`);
     await root.sees(/· DKIM/);

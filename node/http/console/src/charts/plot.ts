@@ -68,9 +68,12 @@ function drawMarks(plot: uPlot, { marks }: Scene) {
     const x = Math.round(plot.valToPos(at, "x", true)) + 0.5;
     if (x < bbox.left || x > bbox.left + bbox.width + 1) continue;
     ctx.stroke(new Path2D(`M${x} ${bbox.top}v${bbox.height}`));
-    if (x > freeUntil) continue;
-    ctx.fillText(text, x, bbox.top - 2);
-    freeUntil = x - ctx.measureText(`${text} `).width;
+    // At the left edge, a label would cover the axis.
+    const width = ctx.measureText(`${text} `).width;
+    const right = Math.max(x, bbox.left + width);
+    if (right > freeUntil) continue;
+    ctx.fillText(text, right, bbox.top - 2);
+    freeUntil = right - width;
   }
   ctx.restore();
 }

@@ -68,9 +68,9 @@ function groupOf(node: ClusterNode, report: MemberReport | undefined): Group {
     const ports = [...new Set(addresses)].map((address) => ({ field, address, settings: {} }));
     return { nodes: [node], ports, block: "" };
   }
-  const services = { ...DEFAULTS, ...readSettings(report.running), hostname: [] };
+  const services = { ...readSettings(report.running), hostname: [] };
   const block = rewrite(ClusterFileSchema, "", { services: [services] }).trim();
-  return { nodes: [node], ports: portsOf(services), block };
+  return { nodes: [node], ports: portsOf({ ...DEFAULTS, ...services }), block };
 }
 
 function NodeCards({ nodes, reports }: { nodes: ClusterNode[]; reports: MemberReport[] }) {

@@ -90,7 +90,7 @@ export function valuesText(field: DescField | undefined, values: readonly Value[
     .slice(0, LISTED_MAX)
     .map(String)
     .map((value) => {
-      if (field && layoutOf(field).control?.startsWith("secret")) return `stored as ${value}`;
+      if (field && layoutOf(field).control?.startsWith("secret")) return "Stored";
       if (field?.name.includes("bytes") && /^[1-9]\d*$/.test(value)) return bytes(BigInt(value));
       return choices.get(value) ?? value;
     });
@@ -105,7 +105,8 @@ export function defaultOf(field: DescField): string {
   const [, literals] =
     /Default (?:and maximum )?("[^"]*"(?:(?:,| and) "[^"]*")*|\w+)/.exec(COMMENTS[name] ?? "") ??
     [];
-  if (literals) return valuesText(field, literals.replaceAll('"', "").split(/, | and /));
+  if (literals && !layoutOf(field).unset)
+    return valuesText(field, literals.replaceAll('"', "").split(/, | and /));
   const phrase =
     layoutOf(field).unset ?? /Default: (.*?)(?:[.;] |\.$)/.exec(commentOf(name) ?? "")?.[1];
   if (phrase) return phrase.replace(/^./, (letter) => letter.toUpperCase());

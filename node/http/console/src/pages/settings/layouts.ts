@@ -181,6 +181,7 @@ export const LAYOUTS: Record<string, Layout> = {
     },
   },
   Pool: { noun: "IP pool", fields: { fallback_pool: { control: "pool" } } },
+  Inbound: { fields: { unknown_recipients_percent_max: { unset: "No limit" } } },
   Suppression: { noun: "discarded recipient" },
   Shaping: { fields: { block_pause: { unset: "Until a trial delivery succeeds" } } },
   Notices: {

@@ -148,8 +148,7 @@ function columnsOf(props: ListProps): Column<Row>[] {
     ...keys.map(
       (key): Column<Row> => ({
         title: labelOf(key),
-        kind: "wrap",
-        cell: ([, entry]) => <Text>{valuesText(key, entry[key.name]) || defaultOf(key)}</Text>,
+        cell: ([, entry]) => valuesText(key, entry[key.name]) || defaultOf(key),
       }),
     ),
     {
