@@ -140,7 +140,8 @@ def a_rewrite_lets_no_other_sender_or_huge_header_pass(world: World) -> None:
 def policy_check_names_the_rules_of_an_old_import(world: World) -> None:
     path = world.folder / "old.textproto"
     for more in ("", 'rewrite_in: "From"'):
-        path.write_text(f'rules {{ name: "smtp_generic_maps_2" senders: "pc.lan" rewrite_sender: "{RELAY}" {more} }}')
+        path.write_text(f'postmaster_address: "{RELAY}"\n'
+                        f'rules {{ name: "smtp_generic_maps_2" senders: "pc.lan" rewrite_sender: "{RELAY}" {more} }}')
         result = world.node.cli("policy", "check", str(path))
         expect_equal("smtp_generic_maps_2;" in result.stdout + result.stderr, not more, str(result))
 
