@@ -56,6 +56,18 @@ grpc::StatusCode GrpcCode(absl::StatusCode code) {
   }
 }
 
+// A message may quote input of any length, and must fit into a trailer, where it is
+// percent-encoded. Its end says what was expected.
+std::string FittedMessage(std::string_view text) {
+  constexpr size_t kEncodedBytesMax = 7000;
+  constexpr size_t kEndBytes = 300;
+  const auto is_escaped = [](unsigned char c) { return c < ' ' || c > '~' || c == '%'; };
+  if (text.size() + 2 * std::ranges::count_if(text, is_escaped) <= kEncodedBytesMax)
+    return std::string(text);
+  return MendUtf8(
+      format("{}...{}", text.substr(0, kEndBytes), text.substr(text.size() - kEndBytes)));
+}
+
 std::string_view View(const grpc::string_ref& text) { return {text.data(), text.size()}; }
 
 // Over TCP, the certificate identifies the caller. On the Unix socket the caller states a name,
@@ -109,7 +121,7 @@ AdminCall CallOf(const grpc::ServerContext& context) {
 grpc::Status ToGrpc(const absl::Status& status) {
   if (status.ok()) return grpc::Status::OK;
   const grpc::StatusCode code = GrpcCode(status.code());
-  const std::string message(Message(status));
+  const std::string message = FittedMessage(Message(status));
   if (!HasDetail(status)) return {code, message};
   admin::StatusDetails details;
   details.set_code(code);

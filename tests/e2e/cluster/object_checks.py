@@ -51,6 +51,7 @@ class Pair:
     methods: dict[str, Any]
     url: str
     texts: list[str]
+    is_reset: bool = False
     numbers: Iterator[int] = dataclasses.field(default_factory=itertools.count)
 
     def valid(self, kind: str) -> Entry:
@@ -88,6 +89,7 @@ class Pair:
         except grpc.RpcError as error:
             expect(error.code().name in ("INVALID_ARGUMENT", "NOT_FOUND"), f"{name}: {error}")
             return False
+        self.is_reset = False
         return True
 
     def api_accepts(self, kind: str, entry: Entry) -> bool:
@@ -111,8 +113,10 @@ class Pair:
 
     def reset(self) -> None:
         """ACME always has a directory, because the default is a public one."""
-        for node in (self.by_file, self.by_api):
-            node.cli("apply", "-", "--prune", "--force", input_text=f'acme {{ accept_terms: true directory: "{self.url}" }}')
+        text = f'acme {{ accept_terms: true directory: "{self.url}" }}'
+        for node in () if self.is_reset else (self.by_file, self.by_api):
+            node.cli("apply", "-", "--prune", "--force", input_text=text)
+        self.is_reset = True
 
 
 def odd_values(pair: Pair, field: Any) -> list[Any]:
@@ -130,6 +134,7 @@ def objects_of(node: harness.Node) -> str:
 
 
 def compare(pair: Pair, kind: Any, field: str, values: list[Any]) -> None:
+    pair.reset()
     entries = [{**pair.valid(kind.name), field: value} for value in values]
     lines = [pair.line(kind, entry) for entry in entries]
     while any(lines) and (refused := pair.refused(lines, "--dry-run")):
@@ -143,7 +148,6 @@ def compare(pair: Pair, kind: Any, field: str, values: list[Any]) -> None:
     expect_equal(objects_of(pair.by_file), objects_of(pair.by_api), "the stored objects")
     expect_equal(pair.by_file.cli("apply", "-", "--dry-run", input_text="\n".join(lines)).stdout, "no difference\n",
                  "the second run")
-    pair.reset()
 
 
 def all_agree(pair: Pair, kind: Any, field: Any) -> None:
@@ -180,7 +184,6 @@ def main() -> int:
         by_api.start()
         pair = Pair(by_file, by_api, stack.enter_context(grpc.insecure_channel(f"unix:{by_api.socket}")), methods,
                     f"https://{server}/", texts)
-        pair.reset()
         for kind in schema.fields:
             for field in [] if kind.name in NOT_OBJECTS else kind.message_type.fields:
                 counter.run(f"{kind.name}.{field.name}", all_agree, pair, kind, field)

@@ -79,20 +79,17 @@ class Model:
     def setup_trusts(self, node: Machine) -> None:
         wanted = self.random.sample(CLIENTS, self.random.randint(1, 3))
         conflicts = any(author != "setup" and one not in wanted for one, author in self.trusted.items())
-        files = {path: path.read_bytes() for path in node.etc.iterdir() if path.is_file()}
-        for _ in range(2):
-            run = node.cli("setup", "--yes", *(f"--trust={one}" for one in wanted), check=False)
-            expect_equal(run.returncode, int(conflicts), f"{wanted} after {self.trusted}: {run.stdout}{run.stderr}")
-        if conflicts:
-            expect_equal([path for path, before in files.items() if path.read_bytes() != before], [], "changed files")
-        else:
+        setup_twice(node, [f"--trust={one}" for one in wanted], is_refused=conflicts)
+        if not conflicts:
             self.trusted = {one: self.trusted.get(one, "setup") for one in wanted}
 
     def setup_moves_a_port(self, node: Machine) -> None:
-        field, option = self.random.choice([("smtp", "--listen"), ("console", "--console-address")])
-        old, new = getattr(self.ports[node], field), next(self.numbers)
-        setattr(self.ports[node], field, new)
-        node.cli("setup", "--yes", option, f"0.0.0.0:{new}")
+        old, new = self.ports[node].smtp, next(self.numbers)
+        # Only `apply` moves the console. The other options must not take effect without it.
+        setup_twice(node, ["--console-address=*:2499", "--listen=*:2498", *(f"--trust={one}" for one in CLIENTS)],
+                    is_refused=True)
+        setup_twice(node, [f"--listen=0.0.0.0:{new}"], is_refused=False)
+        self.ports[node].smtp = new
         audit = json.dumps(node.cli_json("audit", "list", "--limit", "2"))
         expect(re.search(rf'"before": .*:{old}\b.*"after": .*:{new}\b', audit) and '"token"' not in audit, audit)
 
@@ -136,7 +133,7 @@ class Model:
 
     def the_console_trusts(self, node: Machine) -> None:
         shown = self.console(node, "Admin/PolicyShow")
-        self.console(node, "Admin/PolicyApply", policy_text=self.toggle_trust(shown["policyText"]),
+        self.console(node, "Admin/PolicyApply", policy_text=self.toggle_trust(shown["policy_text"]),
                      expected_version=shown["version"]["version"])
 
     def the_console_changes_a_user(self, node: Machine) -> None:
@@ -181,6 +178,16 @@ STEPS = [Model.setup_trusts, Model.setup_trusts, Model.setup_moves_a_port, Model
          Model.crash]
 
 
+def setup_twice(node: Machine, options: list[str], is_refused: bool) -> None:
+    def files() -> dict[str, bytes]:
+        return {path.name: path.read_bytes() for path in node.etc.iterdir() if path.is_file()}
+    before = files()
+    for _ in range(2):
+        run = node.cli("setup", "--yes", *options, check=False)
+        expect_equal(run.returncode, int(is_refused), f"setup {options}: {run.stdout}{run.stderr}")
+    expect(not is_refused or files() == before, "a refused command has changed a file")
+
+
 def may_relay(node: Machine, port: int, source: str, login: tuple[str, str] | None = None) -> bool:
     with smtplib.SMTP(node.address, port, "client.example.com", cases.HANG_SECONDS, (source, 0)) as client:
         client.ehlo()
@@ -214,7 +221,9 @@ def the_cluster_matches_the_model(seed: int) -> None:
 def main() -> int:
     netns.require()
     seed = int(os.environ.get("HOLDFAST_SEED", "1"))
-    return cases.main(__doc__, [(f"the cluster matches the model, seed {seed}", lambda: the_cluster_matches_the_model(seed))])
+    counter = cases.from_arguments(__doc__)
+    counter.run(f"the cluster matches the model, seed {seed}", the_cluster_matches_the_model, seed)
+    return counter.finish()
 
 
 if __name__ == "__main__":
