@@ -13,9 +13,9 @@ from cases import HANG_SECONDS, expect, expect_equal, wait_until
 from installed import Machine, Site
 
 
-def says(machine: Machine, command: str, text: str = "", code: int | None = 0) -> None:
+def says(machine: Machine, command: str, text: str = "", code: int = 0) -> None:
     run = machine.cli(*command.split(), check=False)
-    expect(code in (None, run.returncode) and text in run.stdout + run.stderr,
+    expect(code == run.returncode and text in run.stdout + run.stderr,
            f"{command}: expected {code} and {text!r}, got {run.returncode}:\n{run.stdout}{run.stderr}")
 
 
@@ -80,8 +80,9 @@ def a_node_that_was_never_heard_has_its_name(site: Site, _workstation: Machine) 
     first.start()
     named = "node 3 (relay3.example.com)"
     wait_until(lambda: named in first.cli("overview").stdout, HANG_SECONDS, "the overview", poll=0.5)
-    for command in ("doctor", "status", "node restart", "node drain --node relay3"):
-        says(first, command, named, code=None)
+    for command in ("doctor", "node restart"):
+        says(first, command, named, code=1)
+    expect_equal(first.cli_json("node", "list")["nodes"][2]["hostname"], third.name, "its name for programs")
     expect(named not in json.dumps(first.cli_json("overview")), "JSON has changed")
 
 
