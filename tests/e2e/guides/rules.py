@@ -37,8 +37,12 @@ OLD_PORT = harness.free_port()
 class World(bulk_world.World):
     """With the node that `holdfast setup` makes."""
 
-    def _start_nodes(self, stack):
-        site = stack.enter_context(installed.Site(local=True, domain=bulk_world.DOMAIN))
+    def __init__(self, site):
+        super().__init__(policy=COMMON)
+        self._site = site
+
+    def _start_nodes(self, _stack):
+        site = self._site
         node = site.setup(*site.tls, "--submission", "--api-address", "127.0.0.1:7025", name=site.shared_name)
         node.api_port, node.options.routes = 7025, {"*": f"[127.0.0.1]:{self.sink.port}"}
         node.options.policy_extra = self._options.policy_extra
@@ -267,7 +271,7 @@ def old_devices_log_in_only_where_allowed(world):
 def main():
     counter = cases.from_arguments(__doc__)
     netns.require()
-    with World(policy=COMMON) as world:
+    with installed.Site(local=True, domain=bulk_world.DOMAIN) as site, World(site) as world:
         for case in (a_printers_mail_leaves_as_the_mailbox, every_way_in_is_rewritten_but_no_untrusted_mail,
                      staging_reaches_no_customer, a_repeat_is_recognized_by_its_original_addresses,
                      a_failed_copy_is_a_dead_letter_and_no_bounce, links_in_copies_do_not_unsubscribe_the_recipient,

@@ -142,12 +142,9 @@ class Place(contextlib.ExitStack):
         return next(machine for machine in self.machines if machine.name == name)
 
     def setup(self, command):
-        """Runs this `holdfast setup` before and after the first start, as it asks. The guide's lines for the node file
-        are added before the start, and its other files are written at the end."""
+        """Runs this `holdfast setup` before and after the first start, as it asks. Then writes the guide's files."""
         machine = self.machines[0]
         machine.must(command)
-        with open(machine.folder / "etc/node.textproto", "a", encoding="utf-8") as file:
-            file.write(self.files.get(NODE_FILE, ""))
         machine.restart()
         machine.must(command)
         self.write_files()
@@ -155,8 +152,8 @@ class Place(contextlib.ExitStack):
 
     def write_files(self):
         for path, text in self.files.items():
-            if path != NODE_FILE:
-                (self.machines[0].folder / "etc" / pathlib.Path(path).relative_to(ETC)).write_text(text)
+            cases.expect(path != NODE_FILE, "the guide replaces the node file of `holdfast setup`")
+            (self.machines[0].folder / "etc" / pathlib.Path(path).relative_to(ETC)).write_text(text)
 
     def apply_services(self, text):
         machine = self.machines[0]
