@@ -1,6 +1,7 @@
 #include "smtp/mime/address_fields.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "smtp/protocol/address.h"
 
@@ -38,8 +39,9 @@ const AddressField* FindAddressField(std::string_view name) {
 
 bool QualifyAddress(std::string_view domain, ListedAddress* listed) {
   if (listed->has_domain) return true;
-  // "Müller" would need SMTPUTF8, and a quoted "x@bank.example" would pass for a permitted sender.
-  if (domain.empty() || !IsAscii(listed->address) || listed->address.find('@') != std::string::npos)
+  // "Müller", quoted text and parts of encoded words are display names.
+  if (domain.empty() || !IsAscii(listed->address) ||
+      listed->address.find_first_of("\"?") != std::string::npos)
     return false;
   listed->address.append("@").append(domain);
   listed->has_domain = true;
@@ -57,8 +59,14 @@ std::string WriteAddressList(std::string_view value, const AddressList& list) {
     text += value;
     return text;
   }
-  for (const ListedAddress& one : list.addresses) {
-    if (one.has_domain) text.append(text.empty() ? "" : ",\r\n ").append(WriteMailbox(one));
+  const char* name_begin = nullptr;  // "Müller, Bo <bo@shop.example>".
+  for (ListedAddress one : list.addresses) {
+    const char* const begin =
+        std::exchange(name_begin, one.has_domain ? nullptr : one.written.data());
+    if (!one.has_domain) continue;
+    if (begin != nullptr && !one.name.empty() && begin < one.name.data())
+      one.name = std::string_view(begin, one.name.data() + one.name.size());
+    text.append(text.empty() ? "" : ",\r\n ").append(WriteMailbox(one));
   }
   return text;
 }
@@ -69,6 +77,10 @@ std::optional<std::string> QualifiedValue(const HeaderField& field, std::string_
   const std::string_view value = WithoutBlanks(field.text);
   AddressList list = ReadAddressList(value, known->role);
   if (!list.odd.empty() || std::ranges::all_of(list.addresses, &ListedAddress::has_domain))
+    return std::nullopt;
+  // No second author is invented, and no address that a permitted sender may not use is hidden.
+  if ((known == &kFromField || known == &kSenderField) &&
+      (list.addresses.size() > 1 || value.find('@') != std::string_view::npos))
     return std::nullopt;
   for (ListedAddress& one : list.addresses) {
     if (!QualifyAddress(domain, &one)) return std::nullopt;

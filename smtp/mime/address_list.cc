@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "smtp/mime/header_fields.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::smtp {
@@ -69,6 +70,21 @@ bool IsValidPhrase(std::string_view name) {
   return true;
 }
 
+std::string QuotedName(std::string_view plain) {
+  std::string quoted = "\"";
+  for (const char c : plain) {
+    if (c == '"' || c == '\\') quoted += '\\';
+    if (!IsControlByte(c)) quoted += c;
+  }
+  return quoted + '"';
+}
+
+// Octets in an unknown character set stay, because readers can guess it only then.
+std::string RepairedWords(std::string_view written) {
+  const std::string plain = PlainName(written);
+  return IsValidUtf8(plain) ? NamePhrase(plain) : QuotedName(plain);
+}
+
 // Encoded words stay outside the quotes, where they would not be decoded (RFC 2047 5).
 std::string RepairedPhrase(std::string_view name) {
   std::string phrase;
@@ -81,10 +97,10 @@ std::string RepairedPhrase(std::string_view name) {
       run = Spanning(run, token->text);
       continue;
     }
-    if (!run.empty()) add(NamePhrase(PlainName(std::exchange(run, {}))));
+    if (!run.empty()) add(RepairedWords(std::exchange(run, {})));
     add(token->text);
   }
-  if (!run.empty()) add(NamePhrase(PlainName(run)));
+  if (!run.empty()) add(RepairedWords(run));
   return phrase;
 }
 
@@ -94,7 +110,7 @@ class AddressListReader {
       : rest_(text), role_(role), has_group_end_(text.find(';') != std::string_view::npos) {}
 
   AddressList Read() {
-    while (const std::optional<AddressToken> token = TakeAddressToken(rest_)) Take(*token);
+    while (const std::optional<AddressToken> token = Next()) Take(*token);
     Expect(previous_ != ',' && !in_group_);
     EndEntry();
     return std::move(list_);
@@ -124,6 +140,27 @@ class AddressListReader {
   };
 
   void Expect(bool by_grammar) { list_.is_well_formed &= by_grammar; }
+
+  // A comment that is not closed must not hide an address: "Support (EU <eu@shop.example>". For a
+  // sender, parentheses are text from there on. Recipients are not guessed.
+  std::optional<AddressToken> Next() {
+    if (!has_comments_)
+      rest_ = rest_.substr(std::min(rest_.find_first_not_of(" \t\r\n"), rest_.size()));
+    if (has_comments_ || !rest_.starts_with('(')) {
+      const std::optional<AddressToken> token = TakeAddressToken(rest_);
+      if (!token || token->kind != AddressToken::kComment || !token->is_open ||
+          token->text.find('@') == std::string_view::npos)
+        return token;
+      if (role_ == AddressRole::kRecipient) {
+        list_.odd.push_back(WithoutBlanks(token->text));
+        return token;
+      }
+      Expect(false);
+      has_comments_ = false;
+      rest_ = token->text;
+    }
+    return AddressToken{AddressToken::kText, std::exchange(rest_, rest_.substr(1)).substr(0, 1)};
+  }
 
   void Take(const AddressToken& token) {
     if (token.kind == AddressToken::kComment) {
@@ -180,8 +217,9 @@ class AddressListReader {
     std::vector<Word>& words = entry_.in_brackets    ? entry_.inside
                                : entry_.has_brackets ? entry_.after
                                                      : entry_.before;
-    // The obsolete syntax "jane @ example.com" is one address.
-    const auto binds = [](char c) { return c == '@' || c == '.'; };
+    // The obsolete syntax "jane @ example.com" is one address, but a name may end with a dot.
+    const bool may_be_name = role_ == AddressRole::kSender && !entry_.in_brackets;
+    const auto binds = [may_be_name](char c) { return c == '@' || (c == '.' && !may_be_name); };
     if (words.empty() || (words.back().written.end() != token.text.begin() &&
                           !binds(words.back().written.back()) && !binds(token.text.front())))
       words.emplace_back();
@@ -265,6 +303,7 @@ class AddressListReader {
   const bool has_group_end_;
   char previous_ = 0;  // The first character of the last token that was no comment.
   bool in_group_ = false;
+  bool has_comments_ = true;
   Entry entry_;
   NameStart name_start_;
   AddressList list_;
@@ -307,14 +346,7 @@ std::string PlainName(std::string_view written) {
 }
 
 std::string NamePhrase(std::string_view plain) {
-  if (IsAscii(plain)) {
-    std::string quoted = "\"";
-    for (const char c : plain) {
-      if (c == '"' || c == '\\') quoted += '\\';
-      if (!IsControlByte(c)) quoted += c;
-    }
-    return quoted + '"';
-  }
+  if (IsAscii(plain)) return QuotedName(plain);
   constexpr std::string_view kDigits = "0123456789ABCDEF";
   constexpr size_t kWordBytesMax = 60;  // At most 75 with one more character and the closing "?=".
   const std::string begin = IsValidUtf8(plain) ? "=?utf-8?Q?" : "=?unknown-8bit?Q?";
@@ -344,8 +376,11 @@ std::string WriteMailbox(const ListedAddress& mailbox) {
     if (!mailbox.comment.empty()) text.append(" ").append(mailbox.comment);
     return text;
   }
-  return (IsValidPhrase(mailbox.name) ? std::string(mailbox.name) : RepairedPhrase(mailbox.name)) +
-         " <" + text + ">";
+  const std::string_view name = mailbox.name;
+  std::string phrase = IsValidPhrase(name) ? std::string(name) : RepairedPhrase(name);
+  if (!mailbox.comment.empty() && name.find('(') == std::string_view::npos)
+    phrase.append(" ").append(mailbox.comment);
+  return phrase + " <" + text + ">";
 }
 
 }  // namespace holdfast::smtp

@@ -22,6 +22,20 @@ Path PathOfMailbox(std::string_view address) {
   return ParseMailbox(address, rules).path.value_or(Path());
 }
 
+// For From and Sender. Bare words before a whole address are its name: "Shop <Berlin> <s@x>".
+AddressList ReadAuthors(std::string_view value) {
+  AddressList list = ReadAddressList(value, AddressRole::kSender);
+  const auto whole = std::ranges::find_if(list.addresses, &ListedAddress::has_domain);
+  if (whole == list.addresses.end()) return list;
+  if (whole != list.addresses.begin()) {
+    const std::string_view before(value.data(), whole->written.data());
+    whole->name = before.substr(0, before.find_last_not_of("<, \t\r\n") + 1);
+  }
+  if (std::erase_if(list.addresses, [](const ListedAddress& one) { return !one.has_domain; }) > 0)
+    list.is_well_formed = false;
+  return list;
+}
+
 struct RewrittenField {
   std::optional<std::string> value = std::nullopt;  // Absent: the field stays.
   bool adds_reply_to = false;
@@ -51,7 +65,8 @@ RewrittenField AsOneMailbox(std::string_view value, ListedAddress old, const Add
 RewrittenField RewriteAddresses(const AddressField& field, std::string_view value,
                                 const HeaderEdits& edits, std::vector<MatchedAddress>* matched) {
   const bool is_from = &field == &kFromField;
-  const bool is_replaced = !edits.from.empty() && (is_from || &field == &kSenderField);
+  const bool is_author = is_from || &field == &kSenderField;
+  const bool is_replaced = is_author && !edits.from.empty();
   if (!is_replaced && !edits.rewrite_of) return {};
   bool matches = false;
   const auto find = [&](const Path& path) {
@@ -60,7 +75,7 @@ RewrittenField RewriteAddresses(const AddressField& field, std::string_view valu
     if (to != nullptr && matched != nullptr) matched->push_back({&field, path.mailbox(), to});
     return to;
   };
-  AddressList list = ReadAddressList(value, field.role);
+  AddressList list = is_author ? ReadAuthors(value) : ReadAddressList(value, field.role);
   RewrittenField result;
   bool has_address = false;
   bool changes = false;
@@ -77,9 +92,16 @@ RewrittenField RewriteAddresses(const AddressField& field, std::string_view valu
     result.adds_reply_to |= to->adds_reply_to && !EqualsIgnoreCase(address, one.address);
     one.address = std::move(address);
   }
+  // Reply-To has all the authors, so From needs their new address only once.
+  if (is_from && result.adds_reply_to) {
+    const auto repeated = std::ranges::unique(list.addresses, {}, &ListedAddress::address);
+    list.is_well_formed &= repeated.empty();
+    list.addresses.erase(repeated.begin(), repeated.end());
+  }
   if (changes) result.value = WriteAddressList(value, list);
   if (matches) return result;
-  const ListedAddress& first = list.addresses.empty() ? list.unaddressed : list.addresses.front();
+  ListedAddress first = list.addresses.empty() ? list.unaddressed : list.addresses.front();
+  if (!list.addresses.empty()) first.address = list.addresses.back().address;
   if (const AddressRewrite* const to = is_from && !has_address ? find(Path()) : nullptr)
     return AsOneMailbox(value, first, *to);
   if (is_replaced) return AsOneMailbox(value, first, {"", edits.from, std::nullopt, true});
@@ -88,7 +110,7 @@ RewrittenField RewriteAddresses(const AddressField& field, std::string_view valu
 
 // Empty if a part of the old From cannot be read, or none of its addresses has a domain.
 std::string ReplyToOf(std::string_view from) {
-  const AddressList list = ReadAddressList(from, AddressRole::kSender);
+  const AddressList list = ReadAuthors(from);
   return list.odd.empty() && !list.addresses.empty() ? WriteAddressList(from, list) : "";
 }
 

@@ -53,6 +53,12 @@ TEST(HeaderEditsTest, ReplyToIsWellFormedOrAbsent) {
       {"p@lan <p@lan>", "\"p@lan\" <p@new>\r\nReply-To: \"p@lan\" <p@lan>"},
       {"Berg, Bo <b@lan>", "\"Berg, Bo\" <b@new>\r\nReply-To: \"Berg, Bo\" <b@lan>"},
       {"UPS: low <u@lan", "\"UPS: low\" <u@new>\r\nReply-To: \"UPS: low\" <u@lan>"},
+      {"IT (EU <s@lan>", "\"IT (EU\" <s@new>\r\nReply-To: \"IT (EU\" <s@lan>"},
+      {"A; B: C <s@lan>", "\"A; B: C\" <s@new>\r\nReply-To: \"A; B: C\" <s@lan>"},
+      {"Bo (IT) <b@lan>", "Bo (IT) <b@new>\r\nReply-To: Bo (IT) <b@lan>"},
+      {"A Inc. a@lan", "\"A Inc.\" <a@new>\r\nReply-To: \"A Inc.\" <a@lan>"},
+      {"a@lan, b@lan", "b@new\r\nReply-To: a@lan, b@lan"},
+      {"J. M\xfcller <m>", "\"J. M\xfcller\" <m@new>"},
       {"Scanner <scan@>", "Scanner <scan@new>"},
       {"\"(Cron Daemon)\" <backup>", "\"(Cron Daemon)\" <backup@new>"},
       {"Anacron <root>", "Anacron <root@new>"}};
@@ -79,6 +85,19 @@ TEST(HeaderEditsTest, TheRepairLeavesSignedAndUnreadableFieldsAlone) {
       "Sender: Berg, Bo <b@far>\r\nReply-To: \"x@bank\"\r\nBcc: root, a@\r\nResent-To: Müller\r\n";
   EXPECT_EQ(EditHeader(kept + "Cc: root (Cron)\r\n", EditsForLan()),
             kept + "Cc: root@host (Cron)\r\n");
+}
+
+TEST(HeaderEditsTest, NoPartOfADisplayNameBecomesAnAddress) {
+  for (const char* field : {"From: Shop :-( <s@x>", "To: Bo (IT <bo@x>", "To: root, a@x (oops, b@y",
+                            "From: Shop <Berlin> <s@x>", "From: Berg, <bo@x>", "From: Berg, Bo",
+                            "To: =?utf-8?Q?M,_Bo?= <m@x>", "Reply-To: \"\"",
+                            "From: ceo@bank <root>", "From: root (ceo@bank)"}) {
+    const std::string header = format("{}\r\n", field);
+    EXPECT_EQ(EditHeader(header, EditsForLan()), header);
+  }
+  EXPECT_EQ(EditHeader("From: a@lan, b@lan\r\nTo: \"Berg\", Bo <b@lan>\r\n",
+                       EditsForLan({"", "n@corp", std::nullopt, true})),
+            "From: n@corp\r\nReply-To: a@lan, b@lan\r\nTo: \"Berg, Bo\" <n@corp>\r\n");
 }
 
 TEST(HeaderEditsTest, OnlyASignatureThatCoversAChangeIsRemoved) {

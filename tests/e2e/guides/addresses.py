@@ -81,6 +81,9 @@ def odd_forms_keep_their_name_and_address(world: World) -> None:
                             ("", "bo", f"bo@{HOST}")):
         world.set_policy(COMMON + rules)
         for (form, name), got in zip(FORMS, relay(world, [f"From: {form.format(old)}" for form, _ in FORMS])):
+            if not rules and "@" in form:
+                expect(f"From: {form.format(old)}\r\n".encode() in got.content, "an ambiguous author stays")
+                continue
             if rules == whole and old == "bo" and form in ("{}", "{};", "{} (open"):
                 name = form.format(old)  # Such a rule takes text without an address for a name.
             expect_fields(got.content, From=[(name, new)], reply_to=[(name, old)] if "@" in old else [])
