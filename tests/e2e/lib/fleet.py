@@ -56,15 +56,16 @@ class Machine(harness.Node):
 
 
 class Fleet:
-    def __init__(self, stack, verbose):
+    def __init__(self, stack, verbose, links=None):
         self.stack, self.verbose = stack, verbose
-        self.links = stack.enter_context(netns.Links())
+        self.links = links or stack.enter_context(netns.Links())
         self.home = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/tmp")))
         self.sink = stack.enter_context(sink.Sink(sink.SinkOptions(address=netns.HUB, keep_content=False), 25))
         self.environment = {**os.environ, "XDG_CONFIG_HOME": str(self.home), "TMPDIR": str(self.home)}
         self.nodes = {}
         (self.home / "hosts").write_text("".join(f"10.231.0.{number} {host(number)}\n" for number in range(1, 9)))
         subprocess.run(["mount", "--bind", self.home / "hosts", "/etc/hosts"], check=True)
+        stack.callback(subprocess.run, ["umount", "--lazy", "/etc/hosts"], check=True)
         if os.path.isdir("/run/systemd"):  # `holdfast setup` must not start a service on the real machine.
             subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run/systemd"], check=True)
         self.run("cert", "ca", "--out", "ca")
@@ -206,9 +207,9 @@ def offer(number, identity, recipient="user@one.test"):
         return True
 
 
-def main(about, prepare, *more_options):
+def main(about, prepare, *more_options, on_new_fleet=()):
     """`prepare(fleet, options)` forms the cluster and returns the cases, which take the fleet.
-    A pair (case, reason) is skipped."""
+    A pair (case, reason) is skipped. The cases `on_new_fleet` follow a fault, and get a new cluster."""
     parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", metavar="PART", help="of a case's name")
     parser.add_argument("--verbose", action="store_true", help="print each command and its output")
@@ -217,10 +218,16 @@ def main(about, prepare, *more_options):
     options = parser.parse_args()
     netns.require()
     counter = cases.Cases(options.only)
-    with contextlib.ExitStack() as stack:
-        fleet = Fleet(stack, options.verbose)
-        fleet.options = options
-        for case in prepare(fleet, options):
+    with netns.Links() as links, contextlib.ExitStack() as stack:
+        def new_fleet():
+            stack.close()
+            fleet = Fleet(stack, options.verbose, links)
+            fleet.options = options
+            return fleet, prepare(fleet, options)
+        fleet, all_cases = new_fleet()
+        for case in all_cases:
+            if case in on_new_fleet:
+                fleet, _ = new_fleet()
             if isinstance(case, tuple):
                 counter.skip(case[0].__name__.replace("_", " "), case[1])
             else:

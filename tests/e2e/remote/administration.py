@@ -150,6 +150,7 @@ def each_role_against_each_method_while_a_node_is_down(fleet):
 
 
 def a_context_skips_a_frozen_node(fleet):
+    fleet.run("--context", "ops1", "status")  # The context learns of the other nodes.
     os.kill(fleet.nodes[1].pid, signal.SIGSTOP)
     try:
         expect("1 *" not in fleet.run("cluster", "status", says=" *", HOLDFAST_CONTEXT="ops1"), "another node answers")
@@ -353,6 +354,10 @@ def the_guides_python_example_works(fleet):
     expect(f"{host(2)} UP" in run.stdout, run.stdout + run.stderr)
 
 
+FAULTS = (a_change_whose_answer_is_lost_is_not_repeated, each_role_against_each_method_while_a_node_is_down,
+          a_context_skips_a_frozen_node, a_later_page_of_a_queue_action_waits_for_a_slow_group)
+
+
 def prepare(fleet, _options):
     fleet.form(node_extra='console { address: "0.0.0.0:7443" tls { OWN_TLS } }')
     fleet.add_administrator("desk", "helpdesk")
@@ -364,10 +369,8 @@ def prepare(fleet, _options):
             a_node_certificate_still_administers, wrong_input_names_its_cause, policy_edit_applies_or_keeps_the_file,
             a_context_is_current_only_after_context_use,
             a_revocation_holds_on_all_nodes_and_ends_streams, top_sorts_and_shows_details, health_follows_readiness,
-            a_change_whose_answer_is_lost_is_not_repeated, each_role_against_each_method_while_a_node_is_down,
-            a_context_skips_a_frozen_node, a_later_page_of_a_queue_action_waits_for_a_slow_group,
-            no_method_answers_without_a_certificate, each_role_against_each_method_over_https)
+            no_method_answers_without_a_certificate, each_role_against_each_method_over_https, *FAULTS)
 
 
 if __name__ == "__main__":
-    sys.exit(fleet_module.main(__doc__, prepare, "--grpcurl"))
+    sys.exit(fleet_module.main(__doc__, prepare, "--grpcurl", on_new_fleet=FAULTS[1:]))
