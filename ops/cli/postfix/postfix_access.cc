@@ -81,6 +81,8 @@ class AccessWriter {
           service.server->trusted.push_back(clients.network);
       }
     }
+    for (const Service& service : services_)
+      service.server->admits_by_sender = AdmitsBySender(service);
     WriteTrustedNetworks();
     for (const auto& [key, networks] : differences_) {
       const auto& [name, file, line, text] = key;
@@ -144,6 +146,20 @@ class AccessWriter {
       }
     }
     return refusal;
+  }
+
+  bool AdmitsBySender(const Service& service) const {
+    const std::vector<std::string> recipients = DistinctKeys(service.rules, "recipients");
+    for (const std::string& from : DistinctKeys(service.rules, "senders")) {
+      for (const std::string& to : recipients) {
+        const auto is_admitted = [&](const Clients& clients) {
+          return !clients.is_trusted && service.rules.Refusal({clients.network, true}) != nullptr &&
+                 service.rules.Refusal({clients.network, true, false, from, to}) == nullptr;
+        };
+        if (std::ranges::any_of(clients_, is_admitted)) return true;
+      }
+    }
+    return false;
   }
 
   bool RequiresAuth(const Service& service) const {

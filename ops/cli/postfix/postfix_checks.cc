@@ -176,8 +176,8 @@ class CheckConverter {
       scope.lists[table.field] = &list;
       scope.by_name |= list.has_names;
       scope.by_host_name |= list.has_names && table.keys.empty();
-      const bool permits_sender =
-          table.field == "senders" && table.actions[action].kind == PostfixRule::Kind::kPermit;
+      const bool permits_sender = server_.admits_by_sender && table.field == "senders" &&
+                                  table.actions[action].kind == PostfixRule::Kind::kPermit;
       if (list.has_names && !server_.accepts_untrusted) {
         if (!scope.by_host_name && !permits_sender) continue;  // It has become rules.
         context_.notes.NotPossible(

@@ -63,9 +63,12 @@ bool ReadNewFrom(const PostfixContext& context, std::string_view setting, const 
                                                        smtp::AddressRole::kSender);
   if (list.addresses.size() != 1 || !list.odd.empty() || !list.addresses[0].has_domain)
     return false;
-  const std::string name = smtp::PlainName(list.addresses[0].name);
-  *from = PostfixNewFrom{setting, name.empty() ? "" : smtp::NamePhrase(name),
-                         list.addresses[0].address};
+  const smtp::ListedAddress& mailbox = list.addresses[0];
+  std::string name(mailbox.name);
+  if (name.empty() && mailbox.comment.size() > 2) {  // "root@example.com (Cron)".
+    name = smtp::NamePhrase(mailbox.comment.substr(1, mailbox.comment.size() - 2));
+  }
+  *from = PostfixNewFrom{setting, name, mailbox.address};
   if (!line.name.starts_with('^')) {
     context.notes.NotPossible(context.settings.At(setting),
                               "only From is replaced, not other fields that contain `From:`");
@@ -140,9 +143,9 @@ std::optional<PostfixNewFrom> ConvertPostfixHeaderChecks(const PostfixContext& c
                                                          PostfixMailRules* rules) {
   std::optional<PostfixNewFrom> from;
   for (const std::string_view name : {"header_checks", "smtp_header_checks", "body_checks"}) {
-    if (ConvertContentChecks(context, name, "", rules, &from) && has_incoming) {
-      context.notes.NotPossible(context.settings.At(name), kPostfixOnlyOwnClients);
-    }
+    if (!ConvertContentChecks(context, name, "", rules, &from)) continue;
+    if (has_incoming) context.notes.NotPossible(context.settings.At(name), kPostfixOnlyOwnClients);
+    if (name == "header_checks") TellPostfixOverride(context, servers, "no_header_body_checks");
   }
   // The usual way to hide the addresses of users: a cleanup service for the submission port.
   for (const PostfixServer& server : servers) {
@@ -163,6 +166,12 @@ void ConvertPostfixDroppedHeaders(const PostfixContext& context, bool has_incomi
   context.Take(at.name);
   std::string names;
   for (const std::string& name : SplitPostfixList(context.settings.Value(at.name))) {
+    const std::string alone =
+        format("rules {{ name: \"a\" remove_headers: {} }}", PostfixQuoted(name));
+    if (!node::ReadPolicy(alone).ok()) {
+      context.notes.NotPossible(at, format("a rule cannot remove {}", name));
+      continue;
+    }
     names += (names.empty() ? "" : ", ") + PostfixQuoted(name);
   }
   if (names.empty()) return;

@@ -287,7 +287,7 @@ TEST(PostfixAccessTest, ARelayForSomeSendersOnlyRefusesTheOthers) {
       "smtpd_recipient_restrictions = check_sender_access inline:{a@x.example=OK}, reject");
   EXPECT_EQ(imported.Trusted(), "10.0.0.0/8");
   EXPECT_TRUE(Has(imported.policy(), "\"*\"\n  senders: \"!a@x.example\"\n  reject: true"));
-  EXPECT_TRUE(imported.IsTaken("mynetworks"));
+  EXPECT_TRUE(imported.IsTaken("smtpd_recipient_restrictions"));
 }
 
 TEST(PostfixAccessTest, AClosedRelayHasNoRelayDomains) {
@@ -535,7 +535,7 @@ TEST(PostfixRulesTest, AnExpressionMayKeepTheLocalPart) {
 TEST(PostfixRulesTest, MapsThatAlsoAffectedIncomingMailAreReported) {
   for (const auto& [name, value] : {std::pair("always_bcc", "a@x.example"),
                                     {"virtual_alias_maps", "inline:{a@corp.example=b@x.example}"},
-                                    {"sender_canonical_maps", "static:a@x.example"},
+                                    {"sender_canonical_maps", "inline:{b=a@x.example}"},
                                     {"header_checks", "static:{BCC a@x.example}"}}) {
     const std::string line = format("{} = {}", name, value);
     EXPECT_TRUE(Has(WithNetworks(line).Lost(name), "incoming mail")) << line;

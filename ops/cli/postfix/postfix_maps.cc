@@ -72,10 +72,7 @@ class MapConverter {
       if (name == "sender_bcc_maps") copies.fields["<>"] = "";  // It is never looked up.
       Emit(role + "s", copies);
     }
-    if (has_effect_ && settings_.Lists("receive_override_options", "no_address_mappings")) {
-      context_.notes.NotPossible(settings_.At("receive_override_options"),
-                                 "the rules from address maps apply on every listener");
-    }
+    if (has_effect_) TellPostfixOverride(context_, inputs_.servers, "no_address_mappings");
   }
 
  private:

@@ -53,6 +53,10 @@ TEST(PostfixRewritesTest, WhatIsEqualHasNoNote) {
             "<b@x.example>\"\n  rewrite_in: [\"From\", \"envelope_sender\", "},
            {"virtual_alias_maps = hash:/t", "a@a.example Bo <b@x.example>, c (C)",
             "\"b@x.example\"\n  redirect_to: \"c@relay.x.example\"\n}"},
+           {"header_checks = pcre:/t", "/^From:/ REPLACE From: =?utf-8?Q?B=C3=BCro?= <a@x.example>",
+            "sender: \"=?utf-8?Q?B=C3=BCro?= <a@"},
+           {"header_checks = pcre:/t", "/^From:/ REPLACE From: a@x.example (Alerts)", "\"Alerts"},
+           {"header_checks = pcre:/t", "/^From:/ REPLACE From: Berg, Bo <a@x.example>", "Berg, Bo"},
            {"", "", "remove_headers: [\"bcc\", "}}) {
     const PostfixImport result = ImportRelay(row.main, row.table);
     EXPECT_NE(result.policy.find(row.expected), std::string::npos) << result.policy;
@@ -79,6 +83,10 @@ TEST(PostfixRewritesTest, EachDifferenceIsNamed) {
            {"smtpd_sender_restrictions = hash:/t, reject", "x.example OK",
             "also apply to its mail"},
            {"smtpd_recipient_restrictions = reject_non_fqdn_recipient", "", "your own clients"},
+           {"smtpd_sender_restrictions = hash:/t, reject", "x.example OK", "no untrusted clients"},
+           {"header_checks = pcre:/t\nreceive_override_options = no_header_body_checks",
+            "/^X-A:/ IGNORE", "despite no_header_body_checks"},
+           {"message_drop_headers = bcc date", "", "a rule cannot remove date"},
            {"mydestination = localhost", "", "also count as local"},
            {"compatibility_level = 0", "", "no domain is appended"}}) {
     const std::string lines = NotPossibleLines(ImportRelay(row.main, row.table));

@@ -94,6 +94,17 @@ void AddServer(const PostfixContext& context, const PostfixService& service,
 
 }  // namespace
 
+void TellPostfixOverride(const PostfixContext& context, const std::vector<PostfixServer>& servers,
+                         std::string_view word) {
+  const auto tell = [&](const PostfixSettings& settings) {
+    if (!settings.Lists("receive_override_options", word)) return;
+    context.notes.NotPossible(settings.At("receive_override_options"),
+                              format("rules apply on every listener, despite {}", word));
+  };
+  tell(context.settings);
+  for (const PostfixServer& server : servers) tell(server.settings);
+}
+
 bool IsIpv4Text(std::string_view address) { return address.find(':') == std::string_view::npos; }
 
 bool IsLoopbackText(std::string_view address) {

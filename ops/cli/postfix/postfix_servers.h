@@ -22,6 +22,7 @@ struct PostfixServer {
   bool accepts_untrusted = false;  // For the relay domains.
   bool accepts_users = false;      // After SMTP AUTH, for any domain.
   bool requires_auth = false;      // It refuses every client that has not authenticated.
+  bool admits_by_sender = false;   // Only a table of senders let some untrusted clients in.
   std::vector<std::string> mynetworks = {};
   std::vector<node::Network> trusted = {};  // Those that can reach it.
 };
@@ -33,6 +34,10 @@ std::vector<PostfixServer> ReadPostfixServers(const PostfixContext& context);
 // A host name is looked up in /etc/hosts, and noted as not possible if it is not there.
 std::vector<std::string> PostfixInterfaces(const PostfixContext& context);
 bool PostfixUsesFamily(const PostfixSettings& settings, bool ipv4);
+
+// Reports each receive_override_options with this word, which turned off what is now a rule.
+void TellPostfixOverride(const PostfixContext& context, const std::vector<PostfixServer>& servers,
+                         std::string_view word);
 
 bool IsIpv4Text(std::string_view address);
 bool IsLoopbackText(std::string_view address);

@@ -34,7 +34,8 @@ Parts = dict[str, Mailboxes]  # By field name, MAIL, RCPT or REFUSED.
 
 def mailboxes(value: str) -> Mailboxes:
     field = email.policy.default.header_factory("To", value.replace("\r\n", ""))
-    return [(one.display_name, one.addr_spec.lower()) for one in getattr(field, "addresses")]
+    # Postfix writes the obsolete phrase `J. Doe` as "J.Doe".
+    return [(one.display_name.replace(". ", "."), one.addr_spec.lower()) for one in getattr(field, "addresses")]
 
 
 def paths(addresses: list[str]) -> Mailboxes:
@@ -104,7 +105,7 @@ def judge(part: str, sent: Parts, old: Parts, new: Parts, report: str, copies_by
 
 def files_of(world: postfix_world.World, port: int, settings: dict[str, str]) -> dict[str, str]:
     return {"main.cf": "".join(f"{name} = {value}\n" for name, value in (world.settings | settings).items()),
-            "master.cf": postfix.MASTER.format(port=port)}
+            "master.cf": postfix.MASTER.replace("127.0.0.1:{port}", str(port))}
 
 
 def compare(world: postfix_world.World, node: harness.Node, hop: scripted_smtp.Host, seed: int) -> None:
