@@ -155,7 +155,7 @@ class ApplyRun {
       if (unconfirmed_.empty()) return true;
       session_.out() << (confirmed_.empty() ? "" : "the cluster has changed meanwhile\n")
                      << unconfirmed_;
-      if (!Confirm(session_, "This removes or replaces settings. Apply it")) return false;
+      if (!Confirm(session_, "Apply this plan", "It removes or replaces settings.")) return false;
       confirmed_ = std::exchange(unconfirmed_, "");
     }
     return false;
@@ -176,6 +176,7 @@ class ApplyRun {
   absl::StatusOr<std::string> SecretAt(const config::SecretReference& reference) {
     const auto [entry, is_new] = secrets_.try_emplace(reference.SerializeAsString());
     if (is_new) entry->second = ReadReferencedSecret(arguments_.file, reference);
+    if (entry->second.ok() && entry->second->empty()) return absl::NotFoundError("it is empty");
     return entry->second;
   }
 

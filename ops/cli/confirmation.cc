@@ -22,11 +22,11 @@ bool IsDeliberate(const CLI::App& verb) {
   return verb.get_option("--yes")->as<bool>() || verb.count("--reason") > 0;
 }
 
-bool Confirm(Session& session, std::string_view action) {
+bool Confirm(Session& session, std::string_view action, std::string_view warning) {
   const std::string& context = session.options().context;
   // Not on the error stream, which may be redirected.
-  session.out() << format("{}{}{}? This cannot be undone. [y/N] ", action,
-                          context.empty() ? "" : " in the context ", context)
+  session.out() << format("{}{}{}? {} [y/N] ", action, context.empty() ? "" : " in the context ",
+                          context, warning)
                 << std::flush;
   std::string answer;
   std::getline(session.in(), answer);

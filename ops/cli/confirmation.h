@@ -29,7 +29,8 @@ bool ShouldAsk(const Session& session, const CLI::App& verb);
 bool IsDeliberate(const CLI::App& verb);
 
 // Asks "`action`?", and restarts --timeout. Any answer but yes is printed as a failure.
-bool Confirm(Session& session, std::string_view action);
+bool Confirm(Session& session, std::string_view action,
+             std::string_view warning = "This cannot be undone.");
 // True if IsDeliberate(). Otherwise it asks, or throws a usage error if it cannot.
 bool ConfirmUnlessDeliberate(Session& session, const CLI::App& verb, std::string_view action);
 

@@ -104,9 +104,11 @@ def omitted_fields_are_reset_and_secrets_are_set_again(site):
     expect_equal(site.converge(site.text, "--set-secrets"), [], "changes of a repetition")
     (site.folder / "basic").write_text("crm:other")
     expect_equal(site.converge(site.text, "--set-secrets"), ["webhook"], "changes")
-    unreadable = site.text.replace('"basic"', '"absent"')
-    expect("webhook crm: basic_auth" in site.apply(unreadable, "--dry-run")["uncompared_secrets"][0], "no note")
-    site.apply(unreadable, "--set-secrets", code=1)
+    (site.folder / "empty").touch()
+    for name in ('"absent"', '"empty"'):
+        unreadable = site.text.replace('"basic"', name)
+        expect("webhook crm: basic_auth" in site.apply(unreadable, "--dry-run")["uncompared_secrets"][0], "no note")
+        site.apply(unreadable, "--set-secrets", code=1)
     with smtp_auth.session(site.node.smtp_port, "shop", SECRET + "more"):
         pass
 
