@@ -33,7 +33,7 @@ Entry = dict[str, Any]
 SECRET = "whsec_" + "S3cr" * 8
 NOT_OBJECTS = {"policy", "members", "services", "complete"}  # A node's own reader checks the first three.
 NUMBERS = [0, 1, 100, 101, 1023, 1024, 1025, 4097, 100_000, 100_001, 2 << 30, (2 << 30) + 1]
-TEXTS = ["", " ", " Padded ", "two words", "tab\tinside it", "two\nlines of it", "nul\0inside it", "an emoji \U0001f41f",
+TEXTS = ["", " ", " Padded ", "two words", "tab\tinside it", "two\nlines of it", "nul\0inside it", "emojis \U0001f41f",
          "\u05d0 both directions", "user:token", "NONE", "10/60m", "0/1h", "Mailgun", "listmonk", "Bounced", "digest",
          "Helpdesk", "member", "2999-01-31", "2001-01-31", "2999-02-30", "Bücher.Test.", "*.a.test", "a..test", "[::1]",
          "10.1.0.0/16", "10.1.0.1/16", "*@A.test", "Ops <Ops@A.test>", "a?b@a.test", SECRET,
@@ -105,7 +105,8 @@ class Pair:
             return self.call("AccountAdd", {**rest, "role": rest["role"].upper(), "no_password": True})
         if kind == "dkim":
             both = rest.pop("ed25519", False)
-            return self.call("DkimAdd", rest) and (not both or self.call("DkimAdd", {**take("domain"), "ed25519": True}))
+            return self.call("DkimAdd", rest) and (
+                not both or self.call("DkimAdd", {**take("domain"), "ed25519": True}))
         rest.update({name: base64.b64encode(one.encode()).decode() for name, one in take("value", "authority").items()})
         if day := rest.pop("expires", ""):
             rest["expires"] = f"{day}T23:59:59Z"

@@ -80,7 +80,8 @@ def errors_and_dry_runs_change_nothing(site):
 
 def a_run_that_failed_midway_is_completed(site):
     failed = site.apply(re.sub(r"authority \{.*?\}", "", site.text), code=1)
-    expect(failed["changed"] and "stopped at `add acme`, after 7 changes; correct" in failed["problems"][0], str(failed))
+    expect(failed["changed"] and "stopped at `add acme`, after 7 changes; correct" in failed["problems"][0],
+           str(failed))
     expect_equal(site.converge(site.text), ["acme"], "the rest")
     with smtp_auth.session(site.node.smtp_port, "shop", SECRET):
         pass
@@ -154,7 +155,7 @@ def only_force_prunes_everything(site):
     for text in ("", site.text.partition("dkim")[0], site.text.replace("anna", "berta")):
         expect("--force" in site.apply(text, "--prune", code=1)["problems"][0], text)
     expect_equal(site.export(), before, "the cluster")
-    site.converge("policy {}", "--prune", "--force")
+    site.converge('policy { postmaster_address: "postmaster@one.test" }', "--prune", "--force")
     expect_equal(re.findall(r"^\w+", site.export(), re.M), ["policy", "members", "services", "complete"],
                  "what is left")
 
