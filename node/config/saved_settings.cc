@@ -46,6 +46,8 @@ std::string DataDirectoryIn(const std::string& node_file) {
 admin::MemberSettings SavedSettingsOf(const std::string& node_file,
                                       const std::string& config_file) {
   admin::MemberSettings saved = MemberFileAt(DataDirectoryIn(node_file) + kMemberFile).settings();
+  const std::string pending = SavedTextAt(DataDirectoryIn(node_file) + kPendingServicesFile);
+  if (!ServicesIn(pending).empty()) saved.set_services(ServicesIn(pending));
   if (saved.has_services()) return saved;
   if (const auto copy = ReadServicesCopy(config_file)) saved.set_services(ServicesIn(*copy));
   return saved;

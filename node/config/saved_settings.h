@@ -15,6 +15,9 @@
 namespace holdfast::node {
 
 inline constexpr char kMemberFile[] = "/member";
+// Also in the data directory: services that `setup` gave a stopped node. The node starts with them,
+// stores them in the cluster, and deletes the file.
+inline constexpr char kPendingServicesFile[] = "/member.pending";
 
 // Empty if the file is missing or damaged; the cluster's record then restores it.
 admin::MemberFile MemberFileAt(const std::string& path);

@@ -96,15 +96,15 @@ class Setup {
     if (HasAnswers() && !files_.CheckKey()) return;
     // Only a running node knows what is in effect. But it may need --listen in order to start.
     const bool runs = FindRunningNode(session_, files_.InEffect()) ||
-                      (HasStore(existing) && CanStartNode(request_.config()) && !request_.dry_run &&
-                       (given_.listen.empty() || !files_.HasPorts()));
+                      (HasNodeStore(existing) && CanStartNode(request_.config()) &&
+                       !request_.dry_run && (given_.listen.empty() || HasPolicyOptions()));
     if (runs ? ChangeRunningNode() : SetUpStoppedNode()) Finish();
   }
 
   bool HasAnswers() const { return Remark(given_) != Remark(SetupAnswers()); }
 
-  static bool HasStore(const std::string& node_file) {
-    return !node_file.empty() && FileExists(node::DataDirectoryIn(node_file) + "/store");
+  bool HasPolicyOptions() const {
+    return !given_.trusted.empty() || !given_.next_hop.empty() || !given_.postmaster.empty();
   }
 
   bool Refuse(std::string_view reason) {
@@ -131,24 +131,23 @@ class Setup {
         (!has_ports && !files_.PlanServices(given_)))
       return false;
     const GeneratedFile& file = files_.node();
-    const bool has_store = HasStore(file.text);
+    const bool has_store = HasNodeStore(file.text);
     const bool needs_cluster =
-        has_store &&
-        (!given_.trusted.empty() || !given_.next_hop.empty() || files_.changes_services() ||
-         (files_.policy().differs && !files_.policy().edited()));
-    if (needs_cluster && !file.existing.empty()) {
+        (files_.policy().differs && !files_.policy().edited()) ||
+        (!given_.hostname.empty() && given_.hostname != node::HostnameIn(files_.InEffect()));
+    if (has_store && needs_cluster && !file.existing.empty())
       return Refuse(
           "the node is stopped, and these settings are in its store. Start it, and run this "
-          "command "
-          "again. If it cannot start, ports in its node file override those of the cluster");
-    }
+          "command again");
     if (!files_.Write() || !restore_.InstallKeys(SecretsKeyFileOf(file.text))) return false;
     if (!Start(files_.InEffect())) {
       SayWhatRemains();
-      if (needs_cluster)
-        session_.Fail(
-            "not finished: the data directory has earlier settings. When the node runs, run this "
-            "command again");
+      if (has_store && HasPolicyOptions()) {
+        steps_.Say("Policy",
+                   "not compared: the node keeps the one in its store. To compare it, run "
+                   "this command when the node runs",
+                   /*ok=*/false);
+      }
       return false;
     }
     if (!member_.Read(file.text, file.path)) return false;
@@ -170,8 +169,11 @@ class Setup {
   // Whether the options that the node file remembers describe the policy in effect.
   bool HasGeneratedPolicy() const {
     const std::string file = node::ReadConfigFile(files_.policy().path).text;
-    return !files_.node().edited() && IsUntouched(file) &&
-           file == SplitPolicy(member_.policy()).rest;
+    const auto settings = [](const std::string& text) {
+      return PolicySettingsOf(text).value_or(ConfigSettings());
+    };
+    return files_.AreUntouched() &&
+           SettingsDistance(settings(file), settings(SplitPolicy(member_.policy()).rest)) == 0;
   }
 
   bool ChangeRunningNode() {
@@ -192,8 +194,11 @@ class Setup {
         !member_.HoldsPorts() &&
         (!given_.listen.empty() || !given_.trusted.empty() || !given_.hostname.empty() ||
          is_whole || services_.options().concern_node_file());
-    const bool writes = is_whole || in_file;
-    if (writes && !PlanFiles({.node_runs = true, .ports = in_file, .policy = is_whole}))
+    // The files decide nothing here. They serve a later run, and a start without the store.
+    const bool records =
+        HasAnswers() && files_.AreUntouched() && CheckMayWrite(given_.directory).ok();
+    const bool writes = records || is_whole || in_file;
+    if (writes && !PlanFiles({.node_runs = true, .ports = in_file, .policy = records || is_whole}))
       return false;
     std::optional<std::string> policy;
     if (is_whole) policy = files_.policy().text + SplitPolicy(member_.policy()).marked;
@@ -202,9 +207,13 @@ class Setup {
     adds_domains_ = policy.has_value();
     if ((writes && !files_.Write()) || !restore_.InstallKeys(SecretsKeyFileOf(file.text)))
       return false;
-    if (member_.changed_ports() || (in_file && file.text != file.existing))
-      SayOtherNodes(NodeIdOf(file.text));
-    return !(in_file || file.differs) || RestartForNodeFile();
+    const bool moves =
+        in_file && node::MemberFieldsOf(member_.RanWith()) != node::MemberFieldsOf(file.text);
+    if (member_.changed_ports() || moves) SayOtherNodes(NodeIdOf(file.text));
+    const bool may_restart =
+        moves || (is_whole && file.differs) ||
+        (in_file && (!given_.listen.empty() || services_.options().concern_node_file()));
+    return !may_restart || RestartForNodeFile();
   }
 
   // The file's time also reveals a change by an earlier run that was interrupted.

@@ -53,6 +53,14 @@ absl::Status CheckMayWrite(const std::string& directory) {
                     std::strerror(errno), geteuid() == 0 ? "" : "; run the command as root");
 }
 
+bool HasNodeStore(const std::string& node_file) {
+  return !node_file.empty() && FileExists(node::DataDirectoryIn(node_file) + "/store");
+}
+
+bool SetupFiles::AreUntouched() const {
+  return !node_.edited() && IsUntouched(ReadRegularFile(policy_.path).value_or(""));
+}
+
 bool SetupFiles::Read(const std::string& directory) {
   directory_ = directory;
   node_.path = directory + "/node.textproto";
@@ -130,27 +138,27 @@ bool SetupFiles::PlanServices(SetupAnswers given) {
   }
   given.return_domain = services_.options().return_domain;
   given.ipv6 = !services_.options().empty() && HasIpv6();
-  given.dual_stack = true;
+  given.dual_stack = ListenerLines().empty();  // Otherwise the cluster may be at level 5.
   const std::string before = node::WithMemberSettings(node_.text, settings);
   absl::StatusOr<std::string> after =
       NodeFileWithAnswers(before, given.listen == all.listen ? given : SetupAnswers());
   if (!session_.Check(after.status()) || !services_.ExtendNodeFile("", *after, given.dual_stack))
     return false;
-  settings.set_services(node::ServicesIn(*after));
-  if (is_first || settings.services() != node::ServicesIn(before))
-    first_services_ = settings.services();
-  const std::vector<node::ServiceOverride> overrides = node::OverridesOf(node_.text, settings);
-  if (overrides.empty()) return true;
+  const auto next = WithChangedServices(settings, node_.text, *after);
+  if (!session_.Check(Annotate(next.status(), "nothing was changed"))) return false;
+  if (!is_first && next->services() == node::ServicesIn(settings.services())) return true;
+  (next_ = settings)->set_services(next->services());  // Only a running node can adopt a field.
+  if (node::ServicesIn(InEffect()) == node::ServicesIn(*after)) return true;
   session_.Fail(
-      format("nothing was changed, because `{}` in {} would override the options; delete "
-             "it there",
-             overrides.front().field, node_.path));
+      format("nothing was changed, because the ports in {} would override the options; "
+             "delete them there",
+             node_.path));
   return false;
 }
 
 std::string SetupFiles::InEffect() const {
-  return first_services_ ? node::WithServicesCopy(node_.text, *first_services_)
-                         : WithLocalSettings(node_.text, node_.path);
+  return next_ ? node::WithMemberSettings(node_.text, *next_)
+               : WithLocalSettings(node_.text, node_.path);
 }
 
 bool SetupFiles::Write() {
@@ -161,7 +169,11 @@ bool SetupFiles::Write() {
         !(session_.Check(MakeNodeDirectory(directory_)) && restore_.InstallKeys(key) &&
           (FileExists(key) || session_.Check(CreateSecretsKey(key)))))
       return false;
+    std::error_code error;
+    const auto written = std::filesystem::last_write_time(policy_.path, error);
     if (!Write(policy_)) return false;
+    // A node takes a newer file for an operator's edit that is not in effect.
+    if (!error && !steps_.dry_run()) std::filesystem::last_write_time(policy_.path, written, error);
   }
   // The node file is written last: its presence means that the set is complete.
   return WriteServices() && Write(node_);
@@ -169,7 +181,11 @@ bool SetupFiles::Write() {
 
 bool SetupFiles::WriteServices() {
   const std::string path = node::ServicesCopyPath(node_.path);
-  if (!first_services_ || !steps_.BeginChange("Settings", "write " + path)) return true;
+  if (!next_ || !steps_.BeginChange("Settings", "write " + path)) return true;
+  const std::string pending = node::DataDirectoryIn(node_.text) + node::kPendingServicesFile;
+  if (HasNodeStore(node_.existing) &&
+      !session_.Check(WriteNewFile(pending, next_->services(), {.replace = true})))
+    return false;
   if (!session_.Check(ProvideServicesCopy(node_.text, node_.path)) ||
       !session_.Check(node::UpdateServicesCopy(node_.path, InEffect())))
     return false;

@@ -14,11 +14,13 @@
 #include "ops/cli/setup_restore.h"
 #include "ops/cli/setup_services.h"
 #include "ops/cli/setup_steps.h"
+#include "proto/members.pb.h"
 
 namespace holdfast::cli {
 
 // For installations without the package. The node's user gets read access.
 absl::Status MakeNodeDirectory(const std::string& path);
+bool HasNodeStore(const std::string& node_file);
 absl::Status CheckMayWrite(const std::string& directory);
 
 struct GeneratedFile {
@@ -55,6 +57,8 @@ class SetupFiles {
   const GeneratedFile& policy() const { return policy_; }
   // Whether the ports of a node that does not run are in its node file, as up to release 0.5.0.
   bool HasPorts() const;
+  // Whether the node file and the policy file are as an earlier run wrote them.
+  bool AreUntouched() const;
   // Fails if the node has lost its secrets key.
   bool CheckKey();
 
@@ -67,7 +71,6 @@ class SetupFiles {
   bool Plan(SetupAnswers& answers, Scope scope, const std::function<bool()>& ask);
   // For a node that does not run and has its ports outside the node file. Call it after Plan().
   bool PlanServices(SetupAnswers given);
-  bool changes_services() const { return first_services_.has_value(); }
   // The planned node file with its services.
   std::string InEffect() const;
   bool Write();
@@ -89,8 +92,8 @@ class SetupFiles {
   SetupRestore& restore_;
   std::string directory_;
   GeneratedFile node_;
-  GeneratedFile policy_;  // Without `text`, it is left alone.
-  std::optional<std::string> first_services_;
+  GeneratedFile policy_;                       // Without `text`, it is left alone.
+  std::optional<admin::MemberSettings> next_;  // With the services to write, if they change.
 };
 
 }  // namespace holdfast::cli

@@ -98,7 +98,8 @@ absl::Status SetupMember::PlanName(const std::string& hostname, MemberStep& step
         present);
   }
   step.after.set_hostname(hostname);
-  step.after.set_adopted(node::NodeFieldsText(node::MemberFieldsOf(node_file_)));
+  step.after.set_adopted(node::MemberFieldsOf(node_file_)["hostname"] +
+                         node::ServicesIn(step.after.adopted()));
   step.change.add_details("hostname: " + hostname);
   step.restarts = true;
   return absl::OkStatus();
@@ -118,10 +119,10 @@ bool SetupMember::PlanPorts(SetupAnswers given, SetupServices& services, const s
   if (!Accept(after.status()) || !services.ExtendNodeFile(RanWith(), *after, given.dual_stack) ||
       !Accept(CheckPolicyAllowsServices(policy, before, *after)))
     return false;
-  step.before = step.after = settings_;
-  step.after.set_services(node::ServicesIn(*after));
-  step.after.set_adopted(node::MemberFieldsOf(settings_.adopted())["hostname"] +
-                         node::ServicesIn(node_file_));
+  const auto next = WithChangedServices(settings_, node_file_, *after);
+  if (!Accept(next.status())) return false;
+  step.before = settings_;
+  step.after = *next;
   step.after.set_revision(std::max(settings_.revision(), report_.revision()) + 1);
   // An interrupted run may have stored services that are not in effect yet.
   DescribeServiceChange(node::SettledFieldsOf(report_), *after, step.change);

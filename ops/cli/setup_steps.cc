@@ -262,7 +262,7 @@ bool StartNode(Steps& steps, const std::string& config, const NodeFacts& facts) 
   if (!CanStartNode(config)) {
     if (steps.dry_run()) return false;
     steps.Say("Node",
-              format("not started; its settings are stored for its next start. Start it with: {} "
+              format("not started; its ports are stored for its next start. Start it with: {} "
                      "--config {}",
                      NodeProgram(), config),
               /*ok=*/false);

@@ -1,5 +1,6 @@
 #include "node/admin/maintenance/member_duty.h"
 
+#include <cstdio>
 #include <memory>
 #include <utility>
 
@@ -9,6 +10,7 @@
 #include "node/admin/maintenance/member_file.h"
 #include "node/admin/maintenance/member_records.h"
 #include "node/common/member_settings.h"
+#include "node/common/new_file.h"
 #include "node/common/peer_reach.h"
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
@@ -65,7 +67,12 @@ class MemberDuty {
         WithFirstServices(parts_, StoredSettingsOf(*parts_.record_store.Current(), self));
     if (!first) return absl::OkStatus();
     edit.open = first->SerializeAsString();
-    return Commit(edit);
+    HOLDFAST_RETURN_IF_ERROR(Commit(edit));
+    // In this order, so that every start has them.
+    const std::string& data_dir = parts_.settings.data_dir;
+    HOLDFAST_RETURN_IF_ERROR(SaveMemberSettings(data_dir, *first));
+    std::remove((data_dir + kPendingServicesFile).c_str());
+    return absl::OkStatus();
   }
 
   void UpdateCopy() {
@@ -177,7 +184,9 @@ void AddMemberDuty(const MaintenanceParts& parts, TrialRestart restart) {
 
 std::optional<admin::MemberSettings> WithFirstServices(const MaintenanceParts& parts,
                                                        admin::MemberSettings stored) {
-  if (stored.has_services() || !ReadServicesCopy(parts.config_file)) return std::nullopt;
+  if (!FileExists(parts.settings.data_dir + kPendingServicesFile) &&
+      (stored.has_services() || !ReadServicesCopy(parts.config_file)))
+    return std::nullopt;
   stored.set_node_id(parts.self.value());
   stored.set_revision(stored.revision() + 1);
   stored.set_services(SavedSettingsOf(OwnNodeFile(parts), parts.config_file).services());

@@ -20,7 +20,7 @@ using TrialRestart = std::function<absl::Status(const admin::MemberSettings&)>;
 
 void AddMemberDuty(const MaintenanceParts& parts, TrialRestart restart);
 
-// If `stored` has no services, and `setup` has left some for the first start: `stored` with those.
+// `stored` with the services that `setup` has left for this start, if the cluster lacks them.
 std::optional<admin::MemberSettings> WithFirstServices(const MaintenanceParts& parts,
                                                        admin::MemberSettings stored);
 

@@ -195,8 +195,10 @@ admin::MemberListResponse ListMembers(const MaintenanceParts& parts) {
   DescribeMember(parts, own);
   // A command may ask before the duty has stored them.
   const admin::MemberSettings stored = StoredSettingsOf(*records, parts.self.value());
-  if (stored.node_id() == 0) {
-    if (const auto first = WithFirstServices(parts, stored)) *list.add_settings() = *first;
+  if (const auto first = WithFirstServices(parts, stored)) {
+    auto& all = *list.mutable_settings();
+    const auto found = std::ranges::find(all, first->node_id(), &admin::MemberSettings::node_id);
+    (found == all.end() ? *all.Add() : *found) = *first;
   }
   return list;
 }

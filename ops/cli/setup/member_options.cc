@@ -10,6 +10,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "base/written_text.h"
+#include "node/common/member_settings.h"
 #include "ops/cli/setup/grow_plan.h"
 #include "ops/cli/setup/service_plan.h"
 #include "ops/cli/setup/setup_plan.h"
@@ -205,6 +206,29 @@ absl::StatusOr<std::string> NodeFileWithAnswers(const std::string& node_file,
   std::string text;
   google::protobuf::TextFormat::PrintToString(node, &text);
   return text;
+}
+
+absl::StatusOr<admin::MemberSettings> WithChangedServices(admin::MemberSettings settings,
+                                                          const std::string& node_file,
+                                                          const std::string& after) {
+  node::NodeFields before = node::ServiceFieldsOf(node::WithMemberSettings(node_file, settings));
+  node::NodeFields changed = node::ServiceFieldsOf(after);
+  if (settings.has_services())
+    std::erase_if(changed, [&](const auto& one) { return before[one.first] == one.second; });
+  for (const node::ServiceOverride& one : node::OverridesOf(node_file, settings)) {
+    if (changed.contains(one.field) && !one.closed.empty())
+      return absl::FailedPreconditionError(node::ClosedPortsText(node_file, settings));
+  }
+  node::NodeFields own = node::ServiceFieldsOf(node_file);
+  node::NodeFields services = node::ServiceFieldsOf(settings.services());
+  node::NodeFields adopted = node::MemberFieldsOf(settings.adopted());
+  for (const auto& [name, lines] : changed) {
+    services[name] = lines;
+    adopted[name] = own[name];
+  }
+  settings.set_services(node::NodeFieldsText(services));
+  settings.set_adopted(node::NodeFieldsText(adopted));
+  return settings;
 }
 
 }  // namespace holdfast::cli

@@ -10,6 +10,7 @@
 
 #include "base/status.h"
 #include "ops/cli/setup/setup_answers.h"
+#include "proto/members.pb.h"
 
 namespace holdfast::cli {
 
@@ -29,5 +30,11 @@ absl::StatusOr<std::string> PolicyWithAnswers(const std::string& policy, SetupAn
 // TRUSTED is never moved.
 absl::StatusOr<std::string> NodeFileWithAnswers(const std::string& node_file,
                                                 const SetupAnswers& given);
+
+// `settings` with those services of `after` that differ from what is in effect with `node_file`,
+// whose values of them are adopted. Fails if that would make a port permanently closed.
+absl::StatusOr<admin::MemberSettings> WithChangedServices(admin::MemberSettings settings,
+                                                          const std::string& node_file,
+                                                          const std::string& after);
 
 }  // namespace holdfast::cli

@@ -103,6 +103,8 @@ def a_node_file_that_closes_a_port_is_named(site: Site) -> None:
     expect_in(closed, statements.wait_for(first, "port_closed")["text"])
     wait_until(lambda: "2587" in first.cli("export").stdout, HANG_SECONDS, "the node's report", poll=0.3)
     expect_in("keeps 0.0.0.0:2525", says(first, "apply", "-", code=1, text=wanted))
+    expect_in(closed, says(node, "setup", "--yes", "--submission", code=1))
+    says(node, "setup", "--yes", "--api")
     node.config.write_text(text)
     node.cli("node", "restart")
     expect("0.0.0.0:2525" in node.listening(), "the port is closed")

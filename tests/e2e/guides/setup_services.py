@@ -151,10 +151,25 @@ class Machine:
                     for name in ("node.textproto", "node.services", "policy.textproto")]
         self.node.terminate()
         before = files()
-        for options in 2 * (("--trust", "10.1.0.0/16"), ("--next-hop", "127.0.0.1:9"), ("--listen", "127.0.0.1:26")):
+        for options in 2 * (("--trust", "10.1.0.0/16"), ("--next-hop", "127.0.0.1:9"), ("--postmaster", "b@c.test")):
             self.setup(*options, code=1, says="the node is stopped")
         expect_equal(files(), before, "the files")
+        self.setup("--trust", "198.51.100.0/24", says="not compared")
+        self.setup("--listen", "127.0.0.1:26", says="stored for its next start")
+        for _ in range(2):
+            self.node.start()
+            socket.create_connection(("127.0.0.1", 26), SECONDS).close()
+            wait_until(lambda: not (self.node.data / "member.pending").exists(), SECONDS, "the cluster has the port")
+            self.node.terminate()
         self.node.start()
+
+    def a_running_node_records_its_options(self) -> None:
+        self.setup("--listen", "127.0.0.1:25")
+        self.setup("--trust", "10.3.0.0/16")
+        expect("127.0.0.1:25" in self.node.cli("export").stdout, "--listen was forgotten")
+        expect("198.51." not in (self.node.directory / "policy.textproto").read_text(), "the file has the old network")
+        expect("policy file" not in self.node.cli("doctor", check=False).stdout, "the file counts as edited")
+        self.setup("--role", "bulk", says="applied")
 
     def all_ports_have_ipv6(self) -> None:
         for port in (25, 443, 465, 587, 7443):
@@ -170,12 +185,14 @@ def main() -> int:
         for case in (machine.credentials_without_a_port_get_a_note, machine.what_cannot_work_changes_nothing,
                      machine.a_dry_run_changes_nothing, machine.a_killed_setup_is_repeated,
                      machine.mutt_works_with_its_defaults, machine.later_options_keep_the_earlier_ones,
-                     machine.only_the_first_run_reports_a_change, machine.a_stopped_node_refuses_what_is_in_its_store):
+                     machine.only_the_first_run_reports_a_change):
             counter.run(case.__name__.replace("_", " "), case)
         if tools.must("ip", "-6", "addr"):
             counter.run("all ports have IPv6", machine.all_ports_have_ipv6)
         else:
             counter.skip("all ports have IPv6", "this machine has no IPv6")
+        for case in (machine.a_stopped_node_refuses_what_is_in_its_store, machine.a_running_node_records_its_options):
+            counter.run(case.__name__.replace("_", " "), case)
     return counter.finish()
 
 
