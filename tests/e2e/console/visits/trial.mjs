@@ -84,7 +84,10 @@ export const dialogs = {
     await root.sees("5 of 6 done");
     await root.click("Show ports");
     await root.sees("SMTP", root.row("127.0.0.1:2525"));
-    const { id } = await node.send({ from: "shop@first.example", to: "jane@inbox.example" }, { auth, forceAuth: true });
+    const { id } = await node.send(
+      { from: "shop@first.example", to: "jane@inbox.example" },
+      { auth, forceAuth: true },
+    );
     await root.open(`messages?id=${id}`);
     await root.sees(`Delivered to ${Host}`);
     await root.sees(/· DKIM/);

@@ -2,6 +2,7 @@ import { Routes, type RouteTestResponse } from "@proto/routes_pb";
 import { useQuery } from "@tanstack/react-query";
 import { read, useNodeName } from "@/api";
 import { ErrorNotice, Notice, Status, Text } from "@/ui";
+import { asSentence } from "@/ui/prose";
 
 const TIMEOUT_MS = 60_000;
 
@@ -24,7 +25,12 @@ export function RouteTest(request: RouteProbe) {
   });
   if (error) return <ErrorNotice error={error} />;
   if (!data) return <Notice>Testing the route…</Notice>;
-  return <RouteTestResult {...data} />;
+  return (
+    <>
+      <RouteTestResult {...data} />
+      {!data.ok && <p>To correct a host, port, user or password, edit the route.</p>}
+    </>
+  );
 }
 
 export function RouteTestResult({ ok, nodeId, route, steps }: RouteTestResponse) {
@@ -37,7 +43,7 @@ export function RouteTestResult({ ok, nodeId, route, steps }: RouteTestResponse)
           ok ? `Connected from ${node}; no recipient was tried.` : `The route fails from ${node}.`
         }
       >
-        <Text>{route}</Text>
+        <Text>{asSentence(route)}</Text>
       </Notice>
       <div className="stack tight">
         {[...steps.entries()].map(([position, step]) => (
