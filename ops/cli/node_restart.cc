@@ -9,6 +9,7 @@
 
 #include "base/text.h"
 #include "node/common/cluster_health.h"
+#include "node/common/key_file.h"
 #include "node/common/new_file.h"
 #include "node/common/version.h"
 #include "ops/cli/commands.h"
@@ -238,6 +239,11 @@ void RestartMember(Session& session, const RestartRequest& asked, std::optional<
 }
 
 void RunRestart(Session& session, const RestartRequest& request) {
+  // The service, if there is one, is another node.
+  if (!session.is_remote() && session.options().socket == kSocketHere &&
+      request.service == kService && FileExists(kStandaloneKeyFile)) {
+    return session.Fail("the node in this directory is no service: stop it, and start it again");
+  }
   if (!session.is_remote() && !request.version.empty() && request.version != node::kVersion) {
     return session.Fail(
         format("not restarted: version {} is installed, not {}", node::kVersion, request.version));

@@ -77,7 +77,7 @@ TEST_F(NodeRestartTest, DrainsAndRestartsAndLooksWhetherAllAreTogether) {
   EXPECT_EQ(out_, "restarted: node 1 (mail.example.com) runs version 1.2.3 and accepts mail\n");
   EXPECT_EQ(Asked(), "restart holdfastd\n");
   EXPECT_EQ(Verbs(), (std::vector<std::string>{"cluster status", "node drain", "cluster status",
-                                               "cluster status", "status"}));
+                                               "cluster status", "status", "cluster status"}));
 }
 
 TEST_F(NodeRestartTest, AnEmptyNameIsNotTheLocalNode) {

@@ -105,15 +105,17 @@ absl::StatusOr<std::string> SecretKeys::Seal(std::string_view plain, std::string
   {
     MutexLock lock(mutex_);
     Look();
-    if (keys_.empty()) {
+    // With a stored secret, a new key would be the wrong remedy.
+    if (keys_.empty() && like.empty()) {
       return WithRemedy(
           MakeStatus(absl::StatusCode::kFailedPrecondition,
                      "{}: copy the file from another node, or create the cluster's first key",
                      problem_),
           {"secret key create", {}, {{"file", file_.path()}}}, " with {}");
     }
-    key = keys_.front();
-    if (!like.empty()) {
+    if (like.empty()) {
+      key = keys_.front();
+    } else {
       HOLDFAST_ASSIGN_OR_RETURN(key, Find(like));
     }
   }

@@ -127,6 +127,7 @@ def the_page_leads_to_signed_mail_at_a_provider(reader: Reader) -> None:
         login = base64.b64decode(provider.said("AUTH")[-1].split()[2])
         expect_equal(login, b"\0apikey\0the provider's password", "AUTH")
         reader.follow("services {")
+        expect("start it again" in reader.run("! holdfast node restart"), "it has tried a service")
         expect("level=error" not in node.text, node.text)
     with reader.start() as node:
         expect("127.0.0.1:7025" in node.text and must("ss", "-Hlt", "sport = 7025"), node.text)
@@ -142,6 +143,7 @@ def a_lost_key_is_not_replaced(reader: Reader) -> None:
     with reader.start() as node:
         expect(not reader.key.exists(), "a new key was created")
         node.wait_for("event=no_secrets")
+        expect("key create" not in reader.run("! holdfast dkim add b.example"), "a new key is advised")
         reader.run(f"holdfast secret key add {saved}")
         wait_until(lambda: "accepts mail" in reader.run("holdfast status | head -1"), HANG_SECONDS, "ready", poll=0.3)
 
