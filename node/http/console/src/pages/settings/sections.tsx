@@ -17,7 +17,6 @@ import {
   Prose,
   SearchBox,
   Table,
-  Text,
   useDialogLink,
 } from "@/ui";
 import { defaultOf, fieldsNamed, hintOf, labelOf, nounOf, valuesText } from "./describe";
