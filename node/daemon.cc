@@ -128,6 +128,14 @@ void Reload(Node& node, const NodeSettings& running, const std::string& running_
        {"needs_restart", restart.empty() ? "nothing" : restart}});
 }
 
+absl::Status WithOverrideHint(const absl::Status& unbound, const NodeSettings& settings) {
+  if (!ReadMemberFile(settings.data_dir).settings().has_services()) return unbound;
+  return MakeStatus(unbound.code(),
+                    "{}. To override a port that the cluster has stored, set that field in a node "
+                    "file (--config)",
+                    Message(unbound));
+}
+
 // Also gives up root.
 absl::Status TakeDataDirectory(const NodeSettings& settings) {
   // StoreWait tries again, unless that needs root.
@@ -160,7 +168,7 @@ int RunNode(const ConfigResult<NodeSettings>& config, const std::string& config_
   LogMemoryBudgets(settings);
   RaiseOpenFilesLimit();
   // An address may appear, or a port become free, so the supervisor must try again.
-  if (!can_listen.ok()) return Refuse(kFatal, can_listen);
+  if (!can_listen.ok()) return Refuse(kFatal, WithOverrideHint(can_listen, settings));
   std::atomic<int> exit_code{0};
   const auto end_with = [&exit_code](int code) {
     return [&exit_code, code] {
