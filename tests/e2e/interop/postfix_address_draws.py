@@ -3,6 +3,7 @@
 import dataclasses
 import random
 import re
+from typing import Any
 
 HOSTNAME = "relay.corp.test"
 # A map leads only to later domains, so that no aliases loop.
@@ -109,7 +110,7 @@ class Draw:
                             ("recipient_bcc", 0.1)):
             if self._chance(share):
                 main[f"{name}_maps"] = " ".join(self._map(name) for _ in range(1 + self._chance(0.2)))
-        choices = {
+        choices: dict[str, tuple[Any, ...]] = {  # The share of draws with that setting, and its values.
             "masquerade_domains": (0.35, "corp.test", "!lab.corp.test corp.test", "lab.corp.test corp.test brand.test"),
             "masquerade_exceptions": (0.15, "root"),
             "masquerade_classes": (0.2, " ".join(self._random.sample(CLASSES, 2))),
