@@ -83,7 +83,13 @@ class ImportRun {
     PrintReasons();
     PrintNotes(PostfixVerdict::kNotPossible, "NOT POSSIBLE");
     PrintNotes(PostfixVerdict::kNotUnderstood, "not understood");
-    session_.out() << '\n';
+    session_.out()
+        << "with any configuration\n"
+           "  an ambiguous address field may be read differently: `Berg, Bo <bo@a.example>` is one "
+           "mailbox in\n"
+           "  From and Reply-To, and the author `\"app@a.example\" <root>` gets no domain\n"
+           "  rules ignore case, and leave `host!user`, `user%host` and attached messages "
+           "alone\n\n";
     for (const std::string& command : Commands()) session_.out() << Shown(command) << '\n';
   }
 

@@ -42,13 +42,9 @@ class Draw:
     def message(self) -> Message:
         fields = {"From": self._mailbox(), "To": self._list()}
         if self._chance(0.5):
-            # Without brackets, "root, Shop <a@b>" has the form of "Berg, Bo <a@b>", which is one mailbox on purpose.
-            fields["Reply-To"] = re.sub(r"^(Team: )?(\w+)(?=( \(.*?\))?,)", r"\1<\2>", self._list())
+            fields["Reply-To"] = self._list()
         if self._chance(0.5):
             fields[self._pick(*OTHER_FIELDS)] = self._mailbox()
-        # On purpose, an author's bare name gets no domain beside a display name that looks like an address.
-        for name in fields.keys() & {"From", "Sender"}:
-            fields[name] = re.sub(r'@(?=.*" <\w+>)', " at ", fields[name])
         return Message(STRANGER if self._chance(0.03) else self._pick(*CLIENTS),
                        "" if self._chance(0.05) else self._address(),
                        [self._address() for _ in range(self._random.randint(1, 2))], fields)

@@ -26,6 +26,7 @@ from postfix_address_draws import HOSTNAME, Draw, Message
 
 OLD_PORT, NEW_PORT, SECONDS = 2525, 2526, 60
 POSTMASTER = "ops@corp.test"
+AMBIGUOUS = "an ambiguous address field"
 MAIL, RCPT, REFUSED = "MAIL FROM", "RCPT TO", "refused"
 
 Mailboxes = list[tuple[str, str]]  # Display names and addresses.
@@ -88,6 +89,12 @@ def reported(part: str, address: str, report: str) -> str:
     return next((words for words, applies in reasons.items() if applies and words in report), "")
 
 
+def is_ambiguous(part: str, value: str) -> bool:
+    """The two forms that each report names: `root, Shop <a@b>`, and an author `"a@b" <root>`."""
+    form = {"Reply-To": r"^(Team: )?\w+( \(.*?\))?,.*<", **dict.fromkeys(("From", "Sender"), r'@.*" <\w+>')}
+    return part in form and bool(re.search(form[part], value, re.S))
+
+
 def judge(part: str, sent: Parts, old: Parts, new: Parts, report: str, copies_by_sender: bool) -> str:
     """Returns "" for a difference that the report does not name."""
     if old.get(part) == new.get(part):
@@ -126,6 +133,9 @@ def compare(world: postfix_world.World, node: harness.Node, hop: scripted_smtp.H
         sent = as_sent(message)
         for part in old | new:
             verdict = judge(part, sent, old, new, report, "sender_bcc_maps" in draw.main)
+            if not verdict and is_ambiguous(part, message.fields.get(part, "")):
+                text = node.cli("import", "postfix", str(world.old.directory / "config")).stdout
+                verdict = AMBIGUOUS if AMBIGUOUS in text else ""
             world.totals[verdict or "not reported"] += 1
             if not verdict:
                 wrong.append(f"{part} of {message}\n  Postfix:  {old.get(part)}\n  Holdfast: {new.get(part)}")
