@@ -49,10 +49,11 @@ def trial(options: argparse.Namespace) -> int:
                 site.zone[name] = dns_responder.Answer(((dns_responder.TXT, value),))
                 record.unlink()
 
-        return console_stories.run(options, {
+        code = console_stories.run(options, {
             "files": [], "url": "http://127.0.0.1:7080/",
             "provider": provider, "smtpPassword": password, "recordFile": str(record),
             "nodes": [{"socket": str(home / "holdfast-data/admin.sock"), "smtpPort": 2525}]}, publish)
+    return code
 
 
 def smarthost(options: argparse.Namespace) -> int:
@@ -67,11 +68,12 @@ def smarthost(options: argparse.Namespace) -> int:
         site.zone[site.shared_name] = everyone
         cases.wait_until(lambda: [one["state"] for one in first.cli_json("acme", "status")["names"]] == ["VALID"] * 4,
                          cases.HANG_SECONDS, lambda: first.cli("acme", "status").stdout, poll=0.5)
-        return console_stories.run(options, {
+        code = console_stories.run(options, {
             "files": ["cluster.mjs", "policy.mjs"], "url": f"https://{site.nodes[2].name}:7443/",
             "domain": DOMAIN, "authority": str(ca.root()),
             "nodes": [{"socket": str(node.data / "admin.sock"), "host": node.address, "smtpPort": 25}
                       for node in site.nodes]})
+    return code
 
 
 def main() -> int:
