@@ -132,7 +132,7 @@ absl::Status WithOverrideHint(const absl::Status& unbound, const NodeSettings& s
   if (!ReadMemberFile(settings.data_dir).settings().has_services()) return unbound;
   return MakeStatus(unbound.code(),
                     "{}. To override a port that the cluster has stored, set that field in a node "
-                    "file (--config)",
+                    "file",
                     Message(unbound));
 }
 
