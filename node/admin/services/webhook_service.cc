@@ -268,11 +268,9 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
       HOLDFAST_RETURN_IF_ERROR(
           ResendEvent(parts_.record_store, *row, *parts_.history, id, parts_.clock));
     }
-    const AuditNote note{call.Audited(),
-                         call.action,
-                         request.reason(),
+    const AuditNote note{call.Audited(), call.action, request.reason(),
                          format("{} {}{}", row->name, id, request.discard() ? " --discard" : ""),
-                         {}};
+                         parts_.clock.Now()};
     HOLDFAST_RETURN_IF_ERROR(WriteAudit(parts_.groups, parts_.clock, note, call.deadline));
     return Forget(row->name, note.actor, call.deadline, [&id](admin::SetAsideEvents& events) {
       if (id.empty()) events.Clear();
