@@ -105,7 +105,8 @@ def a_working_node_is_replaced_before_a_dead_one_only_by_force(links):
                    str(first.config), "--ca", f"{cluster.directory}/ca", "--out", str(cluster.directory))
         for command in (join, replace):
             refused = first.cli(*command, check=False, timeout=2 * SECONDS)
-            expect(refused.returncode == 1 and "node 2 (node2.test) works, but node 3 (node3.test) does not" in refused.stderr, f"{refused}")
+            expect(refused.returncode == 1
+                   and "node 2 (node2.test) works, but node 3 (node3.test) does not" in refused.stderr, f"{refused}")
         expect_equal(list(cluster.directory.glob("*.bundle")), [], "bundles")
         first.cli(*join, "--force", timeout=2 * SECONDS)
         expect_equal([int(one["node_id"]) for one in cluster.status(first)["nodes"]], [1, 3, 4], "the members, at once")

@@ -95,11 +95,13 @@ def a_new_key_takes_over(cluster: cluster_module.Cluster) -> str:
     keys = [line for line in both.splitlines() if not line.startswith("#")]
     cases.expect_equal(len(keys), 2, "keys in the file")
     # It learns of the new key with the next heartbeat.
-    cases.wait_until(lambda: "node 1 (node1.test) has a newer secrets key" in last.cli("secret", "renew", check=False).stderr, 20,
+    cases.wait_until(lambda: "node 1 (node1.test) has a newer secrets key"
+                     in last.cli("secret", "renew", check=False).stderr, 20,
                      "a node without the new key refuses to re-encrypt", poll=0.3)
     shutil.copy(key_of(first), key_of(cluster.nodes[1]))
     refused = first.cli("secret", "renew", check=False)
-    cases.expect(refused.returncode == 1 and "but node 3 (node3.test) has a different one" in refused.stderr, f"{refused}")
+    cases.expect(refused.returncode == 1 and "but node 3 (node3.test) has a different one" in refused.stderr,
+                 f"{refused}")
     cases.expect(not last.cli_json("secret", "list")["unreadable"], "the refused command has changed something")
     shutil.copy(key_of(first), key_of(last))
     before = secrets_of(first)["ses"]

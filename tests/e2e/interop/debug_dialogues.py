@@ -158,7 +158,8 @@ def ends_by_itself(nodes, _sink):
     wait_until(lambda: nodes.all_led() and node.cli("debug", "--client", CLIENT, "--seconds", "1",
                                                     check=False).returncode == 0, SECONDS, "debug without node 3")
     run = node.cli("debug", "--client", CLIENT, "--seconds", "1")
-    expect("node 2 (node2.test): following" in run.stderr and "node 3 (node3.test): cannot follow" in run.stderr, run.stderr)
+    expect("node 2 (node2.test): following" in run.stderr and "node 3 (node3.test): cannot follow" in run.stderr,
+           run.stderr)
 
 
 @contextlib.contextmanager
