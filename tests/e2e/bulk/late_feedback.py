@@ -40,17 +40,13 @@ EXIM_TRANSPORT = "remote:\n  driver = smtp\n  hosts_avoid_tls = *\n  hosts_try_f
 
 
 def route(world, port, *domains, policy=""):
-    options = world.node.options
-    world.node.apply_policy(routes={**options.routes, **dict.fromkeys(domains, f"[127.0.0.1]:{port}")},
-                            policy_extra=f"{options.policy_extra}\n{policy}")
-    version = world.node.status()["policy_version"]
-    for node in world.running():
-        cases.wait_until(lambda node=node: node.status()["policy_version"] == version, reports.SECONDS, "the route")
+    routes = [f'routes {{ destination: "{domain}" next_hop: "[127.0.0.1]:{port}" }}' for domain in domains]
+    world.set_policy("\n".join([reports.STREAM, *routes, policy]))
 
 
 def bouncing_postfix(world):
     """It accepts everything, passes it on to the sink, and sends its DSNs to the last node."""
-    back = f"{reports.RETURN_DOMAIN}=smtp:[127.0.0.1]:{world.nodes[-1].smtp_port}"
+    back = f"{reports.RETURN_DOMAIN}=smtp:[{world.mx_address}]:{world.nodes[-1].smtp_port}"
     return postfix.Postfix(world.sink.port, extra=f"transport_maps = inline:{{ {back} }}\n")
 
 
@@ -162,7 +158,7 @@ def follow_the_guide(world):
     with bouncing_postfix(world) as server, reports.Receiver() as listmonk:
         route(world, server.port, "people.example", policy=guide.block(GUIDE, "streams {"))
         run("webhook add", **{"https://lists.shop.example": listmonk.url})
-        run("swaks", **{"mx1.shop.example:587": f"127.0.0.1:{world.node.smtp_port}"})
+        run("swaks", **{"mx1.shop.example:587": f"127.0.0.1:{world.smtp_port(world.node, bulk_world.USER)}"})
         post = cases.wait_until(listmonk.taken, reports.SECONDS, "listmonk's bounce")[0]
     bounce = json.loads(post.body)
     expect_equal((post.path, post.headers["authorization"]), ("/webhooks/bounce", "Basic YXBpOnRva2Vu"), "the request")

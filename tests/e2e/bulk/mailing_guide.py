@@ -11,14 +11,16 @@ import sys
 import cases
 import guide
 import harness
-from bulk_world import SECONDS, World
+import installed_world
+import netns
+from bulk_world import SECONDS
 from cases import expect, expect_equal
 
 PAGE = harness.ROOT / "docs" / "guides" / "mailings.md"
 
 
 def follow():
-    with World() as world:
+    with installed_world.World() as world:
         (world.folder / "people.csv").write_text(guide.block(PAGE, "Email,Name"))
         (world.folder / "news.html").write_text(guide.block(PAGE, "<p>Dear"))
         program = os.path.abspath(harness.find_binary("ops/cli/holdfast"))
@@ -41,10 +43,11 @@ def follow():
             message = email.message_from_bytes(record.content, policy=email.policy.default)
             expect(message["Subject"] == f"Hello {name}" and f"is {number}." in message.get_content(), message)
         curl = guide.block(PAGE, "curl").replace("https://mail.shop.example", world.url())
-        subprocess.run(["bash", "-c", curl], env={**os.environ, "KEY": world.key, "no_proxy": "*"},
+        subprocess.run(["bash", "-c", curl], env={**os.environ, "KEY": world.key, **world.curl_environment},
                        capture_output=True, timeout=SECONDS, check=True)
         expect(b"Your code is X7." in world.wait_for("cem@people.example")[0].content, "the voucher")
 
 
 if __name__ == "__main__":
+    netns.require()
     sys.exit(cases.main(__doc__, [("the first mailing", follow)]))

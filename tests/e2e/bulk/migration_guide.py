@@ -13,8 +13,10 @@ import cases
 import dns_responder
 import guide
 import harness
+import installed_world
+import netns
 import reports_world as reports
-from bulk_world import SECONDS, World
+from bulk_world import SECONDS
 from cases import expect, expect_equal, wait_until
 
 PAGE = harness.ROOT / "docs/guides/mailgun-sendgrid.md"
@@ -32,9 +34,9 @@ FILES = {
 
 class Reader:
     def __init__(self, world, application):
-        self.world, self.variables = world, {"no_proxy": "*"}
+        self.world, self.variables = world, dict(world.curl_environment)
         self._places = {"https://mail.shop.example": world.url(), "https://app.shop.example": application.url,
-                        "mail.shop.example:587": f"127.0.0.1:{world.node.smtp_port}"}
+                        "mail.shop.example:587": "127.0.0.1:587"}
 
     def run(self, words, without=""):
         """Runs the block with these words, and returns what it prints."""
@@ -76,7 +78,7 @@ def handled(application):
 
 
 def follow():
-    with World() as world, reports.Receiver() as application:
+    with installed_world.World() as world, reports.Receiver() as application:
         reader = Reader(world, application)
         prepare(world, reader)
         reader.run("curl")
@@ -100,4 +102,5 @@ def follow():
 
 
 if __name__ == "__main__":
+    netns.require()
     sys.exit(cases.main(__doc__, [("an application moves", follow)]))

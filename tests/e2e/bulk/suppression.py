@@ -216,7 +216,8 @@ def the_guides_commands_work(world):
     world.node.cli("suppression", "remove", "+dora@example.com")
     again = world.node.cli("suppression", "import", str(world.folder / "suppressions.csv")).stdout
     expect(again.startswith("0 added") and "1 skipped" in again, again)
-    listed = shell(world, guide.block(GUIDE, "$KEY"), KEY=world.key, API=world.url())
+    listed = shell(world, guide.block(GUIDE, "$KEY"), KEY=world.key, API=world.url(),
+                   CURL_CA_BUNDLE=str(world.certificate))
     expect('"address":"cleo@example.com"' in listed and rows(world, "cleo@example.com") == [], listed)
 
 

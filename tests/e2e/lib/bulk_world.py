@@ -46,6 +46,8 @@ class Answer:
 class World:
     """`policy`: more lines of the policy. `options`: harness.NodeOptions. `https`: the API uses `world.certificate`."""
 
+    mx_address = "127.0.0.1"
+
     def __init__(self, nodes=1, policy="", sink_options=sink.SinkOptions(), https=False, **options):
         self._count, self._sink_options, self._https = nodes, sink_options, https
         self._options = harness.NodeOptions(**{

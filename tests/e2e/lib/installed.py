@@ -147,7 +147,7 @@ class Site(contextlib.ExitStack):
     """Node N is relayN.DOMAIN at 10.231.0.N, and `shared_name` has the addresses of the first three.
 
     With `local`, a single node shares the test's network instead, and so reaches servers on 127.0.0.1.
-    `zone` is the DNS, `sink` receives at `next_hop`, and `tls` has the options for `certificate`, with all names.
+    `dns` serves `zone`, `sink` receives at `next_hop`, and `tls` has the options for `certificate`, with all names.
     """
 
     def __init__(self, local: bool = False, domain: str = "example.com", environment: dict[str, str] | None = None):
@@ -167,7 +167,7 @@ class Site(contextlib.ExitStack):
         hosts[self.shared_name] = addresses[:3]
         self.zone = {name: dns_responder.Answer(tuple((dns_responder.A, one) for one in own))
                      for name, own in hosts.items()}
-        self.enter_context(dns_responder.Responder(self.zone, netns.HUB, 53))
+        self.dns = self.enter_context(dns_responder.Responder(self.zone, netns.HUB, 53))
         self.certificate, key = certs.self_signed(self.home, self.shared_name, more_names=tuple(hosts)[:-1])
         self.tls = ("--tls-file", str(self.certificate), str(key))
         self.environment = {"SSL_CERT_FILE": str(self.certificate), **(environment or {})}
