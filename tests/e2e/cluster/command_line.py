@@ -55,7 +55,9 @@ def start_by_setup(node, sink):
     # The node runs with a copy that suits a test, so that the generated file stays unedited.
     text = re.sub(r"^user: .*\n", "", node.config.read_text(), flags=re.M)
     node.config = node.directory / "running.textproto"
-    node.config.write_text(f'{text}http_address: "127.0.0.1:{node.http_port}"\n{node.options.overload}'
+    services = (node.directory / "node.services").read_text()
+    node.config.with_suffix(".services").write_text(f'{services}http_address: "127.0.0.1:{node.http_port}"\n')
+    node.config.write_text(f"{text}{node.options.overload}"
                            f"storage {{ disk_reserve_bytes: {node.options.disk_reserve_bytes} }}\n")
     node.start()
 
@@ -74,32 +76,27 @@ def the_test_mail_is_delivered(node, sink):
 def a_new_option_takes_effect(node, _):
     said = setup(node, "--trust", "192.0.2.0/24").stdout
     expect("192.0.2.0/24" in policy(node), said)
-    expect("Not in effect" not in said, said)
+    expect("next start" not in said, said)
     said = setup(node, "--hostname", "other.invalid").stdout
-    expect(said.endswith("Not in effect yet. Run `holdfast node restart`.\n"), said)
+    expect(said.endswith("stored for its next start; restart holdfastd\n"), said)
 
 
-def setup_applies_nothing_once_the_node_file_is_edited(node, _):
-    """The file then no longer records the latest options."""
-    node_file = node.directory / "node.textproto"
-    files = {path: path.read_text() for path in (node_file, node.directory / "policy.textproto")}
-    before = policy(node)
-    node_file.write_text("# edited\n" + files[node_file])
-    run = setup(node, "--trust", "198.51.100.0/24", check=False)
-    for path, text in files.items():
-        path.write_text(text)
-    expect(run.returncode == 1 and "198.51.100.0/24" in run.stderr and policy(node) == before, f"{run}")
+def setup_keeps_an_edited_node_file(node, _):
+    file = node.directory / "node.textproto"
+    before = file.read_text()
+    file.write_text("# edited\n" + before)
+    setup(node, "--trust", "198.51.100.0/24")
+    expect_equal(file.read_text(), "# edited\n" + before, "the node file")
+    file.write_text(before)
+    expect("198.51.100.0/24" in policy(node) and "192.0.2.0/24" not in policy(node), policy(node))
 
 
 def setup_does_not_revert_later_changes(node, _):
     node.cli("policy", "apply", "-", input_text=policy(node) + 'mail_name: "kept.example"\n')
     for _ in range(2):
-        run = setup(node, "--trust", "198.51.100.0/24", check=False)
-        expect(run.returncode == 1 and '\n  trusted_networks: "198.51.100.0/24"\n' in run.stderr, f"{run}")
-    expect("kept.example" in policy(node), policy(node))
-    node.cli("policy", "apply", "-", input_text=policy(node) + 'trusted_networks: "198.51.100.0/24"\n')
-    run = setup(node, "--trust", "192.0.2.0/24", check=False)
-    expect(run.returncode == 1 and "remove these" in run.stderr and "198.51.100.0/24" in run.stderr, f"{run}")
+        setup(node, "--trust", "192.0.2.0/24")
+        now = policy(node)
+        expect("kept.example" in now and "192.0.2.0/24" in now and "198.51.100.0/24" not in now, now)
 
 
 def apply_asks_before_a_removal(node, _):
@@ -131,14 +128,12 @@ def an_empty_policy_file_needs_force(node, _):
     node.cli("policy", "apply", "-", input_text=before)
 
 
-def an_option_for_an_edited_file_fails(node, _):
-    file = node.directory / "policy.textproto"
-    file.write_text(policy(node))
-    run = setup(node, "--trust", "203.0.113.0/24", check=False)
-    expect(run.returncode == 1 and run.stderr.endswith(':\n  trusted_networks: "203.0.113.0/24"\n'), f"{run}")
-    file.write_text(policy(node) + 'trusted_networks: "203.0.113.0/24"\n')
-    node.cli("policy", "apply", str(file))
+def setup_keeps_an_edited_policy_file(node, _):
+    file, text = node.directory / "policy.textproto", "# edited\n" + policy(node)
+    file.write_text(text)
     setup(node, "--trust", "203.0.113.0/24")
+    expect("203.0.113.0/24" in policy(node), policy(node))
+    expect_equal(file.read_text(), text, "the policy file")
 
 
 def a_stale_policy_file_needs_confirmation(node, _):
@@ -257,8 +252,8 @@ def main():
     with sink_module.Sink() as sink, harness.Node(harness.NodeOptions()) as node:
         start_by_setup(node, sink)
         for case in (a_new_cluster_has_a_recipient_delimiter, the_test_mail_is_delivered, a_new_option_takes_effect,
-                     setup_applies_nothing_once_the_node_file_is_edited,
-                     setup_does_not_revert_later_changes, an_option_for_an_edited_file_fails,
+                     setup_keeps_an_edited_node_file,
+                     setup_does_not_revert_later_changes, setup_keeps_an_edited_policy_file,
                      a_stale_policy_file_needs_confirmation, queue_cat_keeps_tabs_on_a_terminal,
                      blank_lines_after_a_secret_are_ignored, an_empty_policy_file_needs_force,
                      apply_asks_before_a_removal,
