@@ -105,6 +105,8 @@ def checks_of(node, text):
         yield "node file", node_file_is_accepted, text
     elif text.endswith("complete: true\n"):
         return  # A cluster file, which guides/change_cluster.py applies.
+    elif inline := re.search(r"policy apply - <<'END'\n(.*?)^END$", text, re.M | re.S):
+        yield "policy", policy_is_accepted, node, inline[1]
     elif has_field_of("Policy", text) and not re.search(r"^\w+ = .*;$", text, re.M):  # rspamd has `rules` too.
         yield "policy", policy_is_accepted, node, text
     elif has_field_of("NodeConfig", text):
