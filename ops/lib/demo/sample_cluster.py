@@ -1,4 +1,4 @@
-"""Three nodes with sample data for every page of the console, for `ops/dev demo --keep` and the browser tests.
+"""Sample data for every page of the console, and three nodes with it that need no root, for `ops/dev demo --keep`.
 
     with sample_cluster.running() as sample:
         sample.nodes[0].cli("queue", "list")
@@ -6,6 +6,7 @@
 
 The mail is real, and stays on loopback: every route and the resolver lead to sample_servers.py. Only the statistics of
 the time before the start are invented. Clients at 127.0.0.1 may relay.
+The browser tests put the same data on installed nodes: see tests/e2e/console/sample_site.py.
 """
 
 import contextlib
@@ -16,7 +17,7 @@ import smtplib
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import cases
 import cluster as cluster_module
@@ -28,6 +29,7 @@ import sample_statistics
 from sample_mail import SHOP
 
 SECONDS = 60
+DNS_TTL = 5  # A node asks for a DKIM record before it is published.
 RESTART_EXIT_CODE = 75  # The caller must then spawn the node again, as its supervisor.
 UNTRUSTED_ADDRESS = "127.0.9.9"
 THROTTLED = "slowmail.example"  # Defers all mail.
@@ -39,12 +41,15 @@ HOSTED_DOWN = "bakery.example"  # Its primary is unreachable.
 RETURNS = "bounce.fernway-news.example"
 MAILBOXES = ("info", "jane", "paul", "accounts", "former.partner")
 
-POLICY = f"""
-mail_name: "relay.{SHOP}"
+# In place of what `holdfast setup` writes.
+LOOPBACK_POLICY = f"""
 postmaster_address: "postmaster@{SHOP}"
 trusted_networks: "127.0.0.1"
-keep_subjects: true
 recipient_delimiter: "+"
+"""
+POLICY = f"""
+mail_name: "relay.{SHOP}"
+keep_subjects: true
 
 domain_profiles {{ name: "partners" keep_delivered: "7d" down_after: "5s" return_guard: "1s" }}
 streams {{ name: "receipts" default_for: "shop" }}
@@ -54,62 +59,53 @@ pools {{ name: "marketing" addresses {{ ip: "198.51.100.41" ehlo_name: "out1.{SH
 """
 
 
-def _make_certificate(folder: pathlib.Path) -> str:
+def make_certificate(folder: pathlib.Path) -> str:
     """A file with a self-signed certificate and its key. SMTP AUTH needs TLS."""
     path = folder / "tls.pem"
     path.touch(mode=0o600)
     path.write_bytes(subprocess.run(
         ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "90",
-         "-subj", f"/CN=relay.{SHOP}", "-addext", f"subjectAltName=DNS:*.{SHOP}", "-keyout", "-"],
+         "-subj", f"/CN=relay.{SHOP}", "-addext", f"subjectAltName=DNS:*.{SHOP},IP:127.0.0.1", "-keyout", "-"],
         check=True, capture_output=True).stdout)
     return str(path)
 
 
-class SampleCluster:
-    def __init__(self, stack: contextlib.ExitStack, node_extra: str) -> None:
-        self._chance = random.Random(7)
-        self._folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-")))
-        self.password = secrets.token_urlsafe()  # Of all SMTP users.
-        self._pem = _make_certificate(self._folder)
-        self.servers = sample_servers.Servers(stack, self._pem)
-        self.servers.refusals[THROTTLED] = "451 4.7.28 Too many messages from your address; try again later"
-        self.servers.refusals[BLOCKING] = "554 5.7.1 Service unavailable; client host blocked using zen.spamhaus.org"
-        self.cluster = stack.enter_context(cluster_module.Cluster(3, self._options(node_extra), cluster_id="fernway"))
-        self.nodes: list[harness.Node] = self.cluster.nodes
-        statistics = sample_statistics.saved_figures(time.time())
-        for number, node in enumerate(self.nodes, 1):
-            name = f"relay{number}.{SHOP}"
-            node.config.write_text(node.config.read_text().replace(cluster_module.host_name(number), name))
-            self.servers.publish(name, dns_responder.A, "127.0.0.1")
-            node.data.mkdir(mode=0o700)
-            (node.data / "statistics").write_bytes(statistics)
+class Sample:
+    """A subclass provides `nodes`, with `policy` and the default route `next_hop`. fill() adds the rest by commands."""
 
-    def _options(self, node_extra: str) -> harness.NodeOptions:
-        key = self._folder / "secrets.key"
-        subprocess.run([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", key],
-                       check=True, capture_output=True)
-        named = (*list(sample_mail.DESTINATIONS)[:3], THROTTLED, BLOCKING)
-        routes = {domain: self.servers.add_host(f"mx1.{domain}") for domain in named}
-        routes["*"] = self.servers.add_host("mx.mailhost.example")
-        milter = f'milters {{ name: "spam" address: "127.0.0.1:{self.servers.milter_port}" for: UNTRUSTED }}\n'
-        resolver = f'resolver {{ forwarders: "127.0.0.1:{self.servers.dns_port}" trust_anchor_file: "off" }}\n'
-        tls = f'tls {{ certificate_file: "{self._pem}" key_file: "{self._pem}" }}\n'
-        return harness.NodeOptions(routes=routes, retry_waits=("3s", "1m", "10m"), expiry="5d",
-                                   policy_extra=POLICY + milter,
-                                   environment={"SSL_CERT_FILE": self._pem, "HOLDFAST_SUPERVISED": "1"},
-                                   node_extra=f'secrets_key_file: "{key}"\n{resolver}{tls}{node_extra}',
-                                   steady_leaders=False)
+    nodes: Sequence[harness.Node]
+    network = "127.0.0.0/8"  # Of the nodes.
+    untrusted_address = UNTRUSTED_ADDRESS
+    submission_port = 0  # 0: a node's smtp_port.
+
+    def __init__(self, folder: pathlib.Path, servers: sample_servers.Servers) -> None:
+        self._chance = random.Random(7)
+        self._folder = folder
+        self.password = secrets.token_urlsafe()  # Of all SMTP users.
+        self.servers = servers
+        servers.refusals[THROTTLED] = "451 4.7.28 Too many messages from your address; try again later"
+        servers.refusals[BLOCKING] = "554 5.7.1 Service unavailable; client host blocked using zen.spamhaus.org"
+        self.next_hop = servers.add_host("mx.mailhost.example")
+        self.policy = POLICY
+        for domain in (*list(sample_mail.DESTINATIONS)[:3], THROTTLED, BLOCKING):
+            self.policy += f'routes {{ destination: "{domain}" next_hop: "{servers.add_host(f"mx1.{domain}")}" }}\n'
+        self.policy += f'milters {{ name: "spam" address: "{servers.address}:{servers.milter_port}" for: UNTRUSTED }}\n'
 
     def _cli(self, *arguments: str, text: str | None = None) -> str:
         return str(self.nodes[0].cli(*arguments, input_text=text).stdout)
 
-    def _connect(self, node: harness.Node) -> smtplib.SMTP:
-        return smtplib.SMTP("127.0.0.1", node.smtp_port, "client.example", SECONDS, (UNTRUSTED_ADDRESS, 0))
+    def _extend_policy(self, lines: str, reason: str) -> None:
+        text = self.nodes[0].cli_json("policy", "show")["policy_text"]
+        self._cli("policy", "apply", "-", "--reason", reason, text=text + lines)
+
+    def _connect(self, node: harness.Node, port: int = 0) -> smtplib.SMTP:
+        return smtplib.SMTP(node.options.address, port or node.smtp_port, "client.example", SECONDS,
+                            (self.untrusted_address, 0))
 
     def send(self, user: str, recipient: str, subject: str = "", sender: str = "",
              node: harness.Node | None = None) -> None:
         """As an SMTP user, or from outside if that is empty; by default to node 1. Raises smtplib's errors."""
-        with self._connect(node or self.nodes[0]) as client:
+        with self._connect(node or self.nodes[0], self.submission_port if user else 0) as client:
             if user:
                 client.starttls()
                 client.login(user, self.password)
@@ -118,7 +114,7 @@ class SampleCluster:
     def send_one(self) -> None:
         """An everyday message to any running node, which may refuse it."""
         chance = self._chance
-        node = chance.choice(self.cluster.running() or self.nodes)
+        node = chance.choice([one for one in self.nodes if one.process.poll() is None] or self.nodes)
         with contextlib.suppress(OSError):
             if chance.random() < 0.15:
                 self.send("", f"{chance.choice((*MAILBOXES[:4], 'sales'))}@{chance.choice(HOSTED)}", node=node)
@@ -145,7 +141,7 @@ class SampleCluster:
                       "--rate-limit", "20000/1h", "--password-stdin", text=self.password)
         self._cli("user", "key", "add", "shop")
         for domain in (SHOP, RETURNS):
-            self.servers.publish(domain, dns_responder.TXT, "v=spf1 ip4:127.0.0.0/8 -all")
+            self.servers.publish(domain, dns_responder.TXT, f"v=spf1 ip4:{self.network} -all")
             self.servers.publish(domain, dns_responder.MX, f"10 mx.{SHOP}")
         self.servers.publish(f"mx.{SHOP}", dns_responder.A, "127.0.9.1")
         self.servers.publish(f"_dmarc.{SHOP}", dns_responder.TXT, f"v=DMARC1; p=quarantine; rua=mailto:dmarc@{SHOP}")
@@ -157,7 +153,7 @@ class SampleCluster:
     def _add_hosted_domains(self) -> None:
         primaries = {domain: self.servers.add_host(f"mail.{domain}") for domain in HOSTED}
         primaries[HOSTED_DOWN] = f"[mail.{HOSTED_DOWN}]:{harness.free_port()}"
-        self.servers.publish(f"mail.{HOSTED_DOWN}", dns_responder.A, "127.0.0.1")
+        self.servers.publish(f"mail.{HOSTED_DOWN}", dns_responder.A, self.servers.address)
         rows = "".join(f"{domain},{primary},partners,it@{SHOP}\n" for domain, primary in primaries.items())
         self._cli("hosted", "import", "-", "--reason", "backup MX for our partners",
                   text=f"domain,primary,profile,contact\n{rows}")
@@ -165,11 +161,10 @@ class SampleCluster:
 
     def _add_settings(self) -> None:
         limit = 'destinations { destination: "telco.example" connections_max: 4 message_rate: "600/1m" }\n'
-        self._cli("policy", "apply", "-", "--reason", "limit requested by telco.example",
-                  text=harness.policy_text(self.cluster.options) + limit)
+        self._extend_policy(limit, "limit requested by telco.example")
         self._cli("secret", "set", "fallback-smarthost", text=secrets.token_urlsafe())
-        self._cli("webhook", "add", "crm", f"http://127.0.0.1:{self.servers.webhook_port}/mail-events",
-                  "--types", "bounced,complained,unsubscribed")
+        self._cli("webhook", "add", "crm", f"http://{self.servers.address}:{self.servers.webhook_port}/mail-events",
+                  "--allow-http", "--types", "bounced,complained,unsubscribed")
         self._cli("suppression", "add", "rita.moreau@postbox.example", "--note", "asked by phone")
         self._cli("suppression", "add", "sam.taylor@bigmail.example", "--cause", "unsubscribe")
         self._cli("destination", "pause", PAUSED, "--for", "12h", "--reason", "their migration, ticket 4182")
@@ -207,17 +202,47 @@ class SampleCluster:
         for refused in (f"jnae@{HOSTED[0]}", "anybody@bigmail.example"):
             with contextlib.suppress(smtplib.SMTPRecipientsRefused):
                 self.send("", refused)
-        with self._connect(self.nodes[0]) as client, contextlib.suppress(smtplib.SMTPAuthenticationError):
+        with self._connect(self.nodes[0], self.submission_port) as client, \
+                contextlib.suppress(smtplib.SMTPAuthenticationError):
             client.starttls()
             client.ehlo()
             client.auth("PLAIN", lambda _=None: "\0scanner\0outdated")
 
 
+class SampleCluster(Sample):
+    """On loopback, with ports from the kernel."""
+
+    def __init__(self, stack: contextlib.ExitStack) -> None:
+        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-")))
+        self._pem = make_certificate(folder)
+        super().__init__(folder, sample_servers.Servers(stack, self._pem))
+        dns = stack.enter_context(dns_responder.Responder(self.servers.zone, ttl=DNS_TTL))
+        self.cluster = stack.enter_context(cluster_module.Cluster(3, self._options(dns.port), cluster_id="fernway"))
+        self.nodes = self.cluster.nodes
+        statistics = sample_statistics.saved_figures(time.time())
+        for number, node in enumerate(self.nodes, 1):
+            name = f"relay{number}.{SHOP}"
+            node.config.write_text(node.config.read_text().replace(cluster_module.host_name(number), name))
+            self.servers.publish(name, dns_responder.A, "127.0.0.1")
+            node.data.mkdir(mode=0o700)
+            (node.data / "statistics").write_bytes(statistics)
+
+    def _options(self, dns_port: int) -> harness.NodeOptions:
+        key = self._folder / "secrets.key"
+        subprocess.run([harness.find_binary("ops/cli/holdfast"), "secret", "key", "create", "--file", key],
+                       check=True, capture_output=True)
+        resolver = f'resolver {{ forwarders: "127.0.0.1:{dns_port}" trust_anchor_file: "off" }}\n'
+        tls = f'tls {{ certificate_file: "{self._pem}" key_file: "{self._pem}" }}\n'
+        return harness.NodeOptions(routes={"*": self.next_hop}, retry_waits=("3s", "1m", "10m"), expiry="5d",
+                                   policy_extra=LOOPBACK_POLICY + self.policy,
+                                   environment={"SSL_CERT_FILE": self._pem, "HOLDFAST_SUPERVISED": "1"},
+                                   node_extra=f'secrets_key_file: "{key}"\n{resolver}{tls}', steady_leaders=False)
+
+
 @contextlib.contextmanager
-def running(node_extra: str = "") -> Iterator[SampleCluster]:
-    """`node_extra`: more lines for each node file."""
+def running() -> Iterator[SampleCluster]:
     with contextlib.ExitStack() as stack:
-        sample = SampleCluster(stack, node_extra)
+        sample = SampleCluster(stack)
         sample.cluster.start()
         sample.fill()
         yield sample

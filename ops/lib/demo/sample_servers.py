@@ -1,4 +1,4 @@
-"""The Internet of the sample cluster, on loopback: DNS, receiving servers, a spam filter and a webhook's endpoint.
+"""The Internet of the sample cluster: DNS records, receiving servers, a spam filter and a webhook's endpoint.
 
 The reply to a recipient follows from `refusals`, which is by domain, or else from the start of its local part:
 
@@ -62,32 +62,33 @@ class _SpamFilter(socketserver.StreamRequestHandler):
 
 
 class Servers:
-    """They run until `stack` is closed."""
+    """They run until `stack` is closed. The caller serves `zone`, to which their names are added."""
 
-    def __init__(self, stack: contextlib.ExitStack, certificate_and_key: str) -> None:
+    def __init__(self, stack: contextlib.ExitStack, certificate_and_key: str, address: str = "127.0.0.1",
+                 zone: dict[str, dns_responder.Answer] | None = None) -> None:
+        self.address = address
         self._tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self._tls.load_cert_chain(certificate_and_key)
         self.refusals: dict[str, str] = {}
         self.last_newsletter = b""
         self._greylisted: set[str] = set()
-        self._zone: dict[str, dns_responder.Answer] = {}
+        self.zone = {} if zone is None else zone
         self._loop = stack.enter_context(_running_loop())
-        self.dns_port = stack.enter_context(dns_responder.Responder(self._zone, ttl=5)).port
-        self.webhook_port = _serve(stack, _Webhook)
-        self.milter_port = _serve(stack, _SpamFilter)
+        self.webhook_port = _serve(stack, address, _Webhook)
+        self.milter_port = _serve(stack, address, _SpamFilter)
 
     def publish(self, name: str, kind: int, value: str) -> None:
-        records = self._zone.get(name, dns_responder.Answer()).records
-        self._zone[name] = dns_responder.Answer((*records, (kind, value)))
+        records = self.zone.get(name, dns_responder.Answer()).records
+        self.zone[name] = dns_responder.Answer((*records, (kind, value)))
 
     def add_host(self, name: str, password: str = "") -> str:
         """Starts a receiving server, and returns it as a next hop. With a password, it requires SMTP AUTH."""
         session = functools.partial(smtp.SMTP, self, hostname=name, enable_SMTPUTF8=True, tls_context=self._tls,
                                     auth_required=bool(password), loop=self._loop,
                                     auth_callback=lambda _mechanism, _user, given: given == password.encode())
-        start = self._loop.create_server(session, "127.0.0.1", 0)
+        start = self._loop.create_server(session, self.address, 0)
         server = asyncio.run_coroutine_threadsafe(start, self._loop).result()
-        self.publish(name, dns_responder.A, "127.0.0.1")
+        self.publish(name, dns_responder.A, self.address)
         return f"[{name}]:{server.sockets[0].getsockname()[1]}"
 
     async def handle_RCPT(self, _server: Any, _session: Any, envelope: Any, address: str, _options: Any) -> str:
@@ -111,8 +112,8 @@ class Servers:
         return f"250 2.0.0 Ok: queued as {random.getrandbits(40):010X}"
 
 
-def _serve(stack: contextlib.ExitStack, handler: type[socketserver.BaseRequestHandler]) -> int:
-    server = socketserver.ThreadingTCPServer(("127.0.0.1", 0), handler)
+def _serve(stack: contextlib.ExitStack, address: str, handler: type[socketserver.BaseRequestHandler]) -> int:
+    server = socketserver.ThreadingTCPServer((address, 0), handler)
     server.daemon_threads = True
     threading.Thread(target=server.serve_forever, daemon=True).start()
     stack.callback(server.server_close)

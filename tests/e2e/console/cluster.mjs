@@ -9,8 +9,10 @@ import { promisify } from "node:util";
 const nodemailer = createRequire(import.meta.url)("nodemailer");
 
 export class Cluster {
-  constructor({ url, nodes, holdfast, smtpPassword, patience }) {
+  /** The nodes see the test at `ownAddress`, which may relay. It also has the `untrustedAddresses`. */
+  constructor({ url, nodes, holdfast, smtpPassword, patience, ownAddress, untrustedAddresses }) {
     Object.assign(this, { url, nodes, holdfast, smtpPassword, patience });
+    Object.assign(this, { ownAddress, untrustedAddresses });
   }
 
   /** Runs `holdfast` and returns its output. The last argument may be `{ input, node }`; the default is node 1. */

@@ -1,7 +1,8 @@
 // What all pages share: lost answers, missing scripts, foreign pages and unusual text.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:https";
 
 const LONG_ADDRESS = `${"w".repeat(64)}@${`${"w".repeat(60)}.`.repeat(2)}${"w".repeat(59)}.example`;
 
@@ -84,7 +85,7 @@ export const stories = {
     user.problems = user.problems.filter((text) => !text.includes("dynamically imported module"));
   },
 
-  async "a page on another port changes nothing"({ page, cluster }) {
+  async "a page on another port changes nothing"({ user, page, cluster }) {
     const url = `${cluster.url}rpc/holdfast.admin.SuppressionTable/SuppressionAdd`;
     const post = async ([url, address]) => {
       const body = JSON.stringify({ entries: [{ address, owner: "*" }] });
@@ -95,14 +96,14 @@ export const stories = {
         );
       }
     };
-    const server = createServer((_, response) => response.end("Another site")).listen(
-      0,
-      "127.0.0.1",
-    );
+    // With the console's scheme and host, so that the browser sends the cookie.
+    const pem = readFileSync(user.settings.authority);
+    const server = createServer({ cert: pem, key: pem }, (_, reply) => reply.end("Another site"));
+    server.listen(0, "127.0.0.1");
     await once(server, "listening");
     const foreign = await page.context().newPage();
     try {
-      await foreign.goto(`http://127.0.0.1:${server.address().port}/`);
+      await foreign.goto(`https://127.0.0.1:${server.address().port}/`);
       await foreign.evaluate(post, [url, "foreign@inbox.example"]);
     } finally {
       await foreign.close();

@@ -61,7 +61,7 @@ export const stories = {
   },
 
   async "find a rejection"({ user, cluster }) {
-    const outside = { localAddress: "127.0.9.9", port: cluster.nodes[1].smtpPort };
+    const outside = { localAddress: cluster.untrustedAddresses[0], host: cluster.nodes[1].host };
     const { reply } = await cluster.send(
       { from: "pat@partner.example", to: "pual@lawfirm.example" },
       outside,

@@ -40,9 +40,9 @@ export const stories = {
     await item.waitFor({ state: "detached" });
   },
 
-  async "a visitor sees the chart, also as a table"({ user, cluster }) {
+  async "a visitor sees the chart, also as a table"({ user }) {
     const visitor = await user.another();
-    await visitor.page.goto(cluster.nodes[0].url);
+    await visitor.page.goto(user.settings.tunnelUrl);
     await visitor.page.getByText("Traffic as a table").press("Enter");
     await visitor.page
       .getByRole("table", { name: "Traffic" })

@@ -23,8 +23,8 @@ export const stories = {
     const isDeferred = async () =>
       (await queued(cluster, "--destination", "retry.example", "--state", "deferred")).length;
     await cluster.until(
-      async () => (await attempts()) >= 2 && isDeferred(),
-      "the next attempt is a minute away",
+      async () => (await attempts()) >= 1 && isDeferred(),
+      "the next attempt is five minutes away",
     );
     const before = await attempts();
     await user.go("Destinations");
@@ -78,7 +78,7 @@ export const stories = {
       to: "paul+bank@clinic.example",
       subject: "Your wire transfer",
     };
-    const { id } = await cluster.send(mail, { localAddress: "127.0.9.9" });
+    const { id } = await cluster.send(mail, { localAddress: cluster.untrustedAddresses[0] });
     await user.go("Quarantine");
     await user.click(user.scope.getByLabel(`Select ${id}`));
     await user.click("Release");
@@ -94,7 +94,7 @@ export const stories = {
       to: "paul+phish@clinic.example",
       subject: "Another wire transfer",
     };
-    const { id } = await cluster.send(mail, { localAddress: "127.0.9.9" });
+    const { id } = await cluster.send(mail, { localAddress: cluster.untrustedAddresses[0] });
     await user.open(`messages?q=status:quarantined&id=${id}`);
     await user.sees("Quarantined", user.page.locator(".panel"));
     await user.scope.getByRole("button", { name: "Release" }).waitFor();

@@ -128,6 +128,7 @@ export const stories = {
     await page.keyboard.press("Enter");
     await user.scope.getByRole("alert").waitFor();
     await user.fill("URL", (await settingsOf("crm")).url);
+    await user.enter({ "Allow unencrypted HTTP to other machines": true });
     await page.keyboard.press("Enter");
     await user.sees("whsec_");
     await user.click("Done");

@@ -104,7 +104,7 @@ export const dialogs = {
     await user.fill("Clients", "127.0.0.1, 10.0.0.300");
     await user.fill("Rewrite sender", "scans@fernway.example");
     await isRefusedAt(user, field(scope, "Clients"), "10.0.0.300");
-    await user.fill("Clients", "127.0.0.1");
+    await user.fill("Clients", cluster.ownAddress);
     await apply(user, cluster, /^\+.*rewrite_sender/);
     const { id } = await cluster.send({ from: "mfp@printer.local", to: "ann@scans.example" });
 

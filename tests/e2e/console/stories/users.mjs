@@ -6,7 +6,13 @@ const PASSWORD = "correct horse battery";
 const sendAs = (cluster, user, pass, { to = "jane@inbox.example", ...server } = {}) =>
   cluster.send(
     { to },
-    { auth: { user, pass }, ignoreTLS: false, tls: { rejectUnauthorized: false }, ...server },
+    {
+      port: 587,
+      auth: { user, pass },
+      ignoreTLS: false,
+      tls: { rejectUnauthorized: false },
+      ...server,
+    },
   );
 
 export const stories = {
@@ -86,7 +92,7 @@ export const dialogs = {
   },
 
   async "unblock a client"({ user, cluster }) {
-    const client = { localAddress: "127.0.7.7", port: cluster.nodes[2].smtpPort };
+    const client = { localAddress: cluster.untrustedAddresses[1], host: cluster.nodes[2].host };
     const send = (password) => sendAs(cluster, "billing", password, client);
     await cluster.until(
       async () => (await send(`wrong ${Date.now()}`)).reply.startsWith("454"),

@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 
 /** Until it is `repaired`, only the path /shop accepts events about refused@. */
-async function startReceiver() {
+async function startReceiver(host) {
   const receiver = { requests: [], repaired: false };
   receiver.server = createServer(async (request, response) => {
     const { url, headers } = request;
@@ -14,9 +14,9 @@ async function startReceiver() {
     const accepts = url === "/shop" || receiver.repaired || !body.includes("refused@");
     if (accepts) receiver.requests.push({ url, headers, body });
     response.writeHead(accepts ? 204 : 400).end();
-  }).listen(0, "127.0.0.1");
+  }).listen(0, host);
   await once(receiver.server, "listening");
-  receiver.url = `http://127.0.0.1:${receiver.server.address().port}`;
+  receiver.url = `http://${host}:${receiver.server.address().port}`;
   receiver.got = (path, part) =>
     receiver.requests.filter(({ url, body }) => url === path && body.includes(part));
   return receiver;
@@ -38,6 +38,7 @@ async function manageWebhook(user, cluster, receiver) {
   await user.submit("Add webhook", {
     Name: "shop",
     URL: `${receiver.url}/shop`,
+    "Allow unencrypted HTTP to other machines": true,
     Delivered: true,
     User: "shop",
     Stream: "receipts",
@@ -75,7 +76,7 @@ async function manageWebhook(user, cluster, receiver) {
 
 export const dialogs = {
   async "manage a webhook, and resend or discard refused events"({ user, cluster }) {
-    const receiver = await startReceiver();
+    const receiver = await startReceiver(cluster.ownAddress);
     try {
       for (const name of ["resent", "discarded"])
         await cluster.cli(
@@ -83,6 +84,7 @@ export const dialogs = {
           "add",
           name,
           `${receiver.url}/${name}`,
+          "--allow-http",
           "--types",
           "delivered",
         );
