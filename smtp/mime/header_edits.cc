@@ -94,9 +94,11 @@ RewrittenField RewriteAddresses(const AddressField& field, std::string_view valu
   }
   // Reply-To has all the authors, so From needs their new address only once.
   if (is_from && result.adds_reply_to) {
-    const auto repeated = std::ranges::unique(list.addresses, {}, &ListedAddress::address);
-    list.is_well_formed &= repeated.empty();
-    list.addresses.erase(repeated.begin(), repeated.end());
+    const auto repeated =
+        std::unique(list.addresses.begin(), list.addresses.end(),
+                    [](const auto& a, const auto& b) { return a.address == b.address; });
+    list.is_well_formed &= repeated == list.addresses.end();
+    list.addresses.erase(repeated, list.addresses.end());
   }
   if (changes) result.value = WriteAddressList(value, list);
   if (matches) return result;
