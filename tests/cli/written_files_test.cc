@@ -28,6 +28,7 @@ cli::SetupAnswers Answers(const std::string& role) {
   answers.role = role;
   answers.hostname = "relay.example.com";
   answers.postmaster = "ops@example.com";
+  answers.data_dir = ::testing::TempDir() + "data";  // Only root may create the default.
   return answers;
 }
 
