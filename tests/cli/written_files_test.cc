@@ -28,7 +28,8 @@ cli::SetupAnswers Answers(const std::string& role) {
   answers.role = role;
   answers.hostname = "relay.example.com";
   answers.postmaster = "ops@example.com";
-  answers.data_dir = ::testing::TempDir() + "data";  // Only root may create the default.
+  // Only root may create the default, and Bazel's directory can be too long for the admin socket.
+  answers.data_dir = "/tmp/holdfast-written-files";
   return answers;
 }
 
