@@ -324,9 +324,9 @@ void AdminServices::AddServices() {
   services_.push_back(MakePauseService(*node_.records, state_.level, state_.policy, clock_,
                                        node_.relay->actions()));
   services_.push_back(MakeHostedService(node_.relay->recipients(), clock_));
-  services_.push_back(
-      MakeUserService({node_.env(), *node_.records, node_.limits.rates(), FreshRowsOf(node_.env()),
-                       [this] { return node_.LacksPort(peer_call::Port::SUBMISSION); }}));
+  services_.push_back(MakeUserService(
+      {node_.env(), *node_.records, node_.relay->tables(), node_.limits.rates(),
+       FreshRowsOf(node_.env()), [this] { return node_.LacksPort(peer_call::Port::SUBMISSION); }}));
   services_.push_back(MakeBlockService({state_.records, node_.logins.guard(), clock_}));
   AddAccounts();
   questions_context_ =

@@ -10,8 +10,10 @@
 #include "node/admin/services/suppression_service.h"
 #include "node/bulk/mailing/mailing_parts.h"
 #include "node/bulk/mailing/mailing_routes.h"
+#include "node/bulk/templates/template_routes.h"
 #include "node/http/compat/provider_routes.h"
 #include "node/open_files.h"
+#include "node/outbound/feedback/tracking_routes.h"
 #include "node/outbound/pools/pools.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/outbound/suppression/suppression_routes.h"
@@ -48,8 +50,9 @@ void BulkServices::MakeApiService() {
   api_ = std::make_unique<ApiService>(ApiService::Parts{
       env, node_.logins.guard(),
       IdempotencyKeys::Parts{env, settings_.api.value_or(ApiSettings()).idempotency_window},
-      node_.relay->submit(), state_.admission, node_.session_log, node_.checks, session_options,
-      node_.io.executors(), std::max(timing.commit_timeout, timing.election_max * 3),
+      *templates_, *suppression_, node_.relay->submit(), state_.admission, node_.session_log,
+      node_.checks, session_options, node_.io.executors(),
+      std::max(timing.commit_timeout, timing.election_max * 3),
       [rejections = node_.history.rejections()](const auto&... login) {
         if (rejections != nullptr) rejections->Add(login...);
       }});
@@ -57,7 +60,6 @@ void BulkServices::MakeApiService() {
 
 void BulkServices::Start() {
   const NodeEnv& env = node_.env();
-  MakeApiService();
   const auto may_grow = [this] {
     if (state_.health.disk().Room() >= kUndeclaredBytes) return absl::OkStatus();
     return absl::ResourceExhaustedError("this node's disk is almost full; free some space first");
@@ -65,6 +67,9 @@ void BulkServices::Start() {
   suppression_ = std::make_unique<SuppressionFrontend>(
       SuppressionFrontend::Parts{env, node_.relay->tables(), *node_.records, node_.secret_keys,
                                  [this] { return state_.health.MayStamp(); }, may_grow});
+  templates_ =
+      std::make_unique<TemplateStore>(TemplateStore::Parts{env, node_.relay->tables(), may_grow});
+  MakeApiService();
   node_.relay->queues().send_check()->SetKeys(&suppression_->keys());
   QueueGroups& queues = node_.relay->queues();
   const auto estimator = std::make_shared<MailingEstimator>(
@@ -87,7 +92,8 @@ void BulkServices::Start() {
 
 void BulkServices::Serve(std::vector<std::unique_ptr<grpc::Service>>* services) {
   const NodeEnv& env = node_.env();
-  AddMailingRoutes(*mailings_, api_->idempotency(), api_->router());
+  AddMailingRoutes(*mailings_, api_->idempotency(), *templates_, api_->router());
+  AddTemplateRoutes(*templates_, api_->router());
   services->push_back(MakeMailingService(*mailings_, env));
   AddSuppressionRoutes(api_->router(), suppression_->suppressions(), state_.policy);
   services->push_back(MakeSuppressionService(*suppression_, state_.level));
@@ -95,10 +101,11 @@ void BulkServices::Serve(std::vector<std::unique_ptr<grpc::Service>>* services) 
                        [this](const command::Feedback& feedback, absl::Time deadline) {
                          return feedback_->recorder().RecordAndWait(feedback, deadline);
                        });
+  AddTrackingRoutes(api_->router(), suppression_->keys(), feedback_->tracking());
   feedback_->AddRoutes(api_->router());
   services->push_back(feedback_->MakeService());
   AddProviderRoutes({env, api_->submitter(), api_->idempotency(), *mailings_,
-                     suppression_->suppressions(), node_.history.history()},
+                     suppression_->suppressions(), *templates_, node_.history.history()},
                     api_->router());
   services->push_back(MakePoolService({env, node_.relay->queues()}));
   services->push_back(MakeApiKeyService(

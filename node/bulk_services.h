@@ -14,6 +14,7 @@
 
 #include "node/admin/services/feedback_services.h"
 #include "node/bulk/mailing/mailings.h"
+#include "node/bulk/templates/template_store.h"
 #include "node/http/api_server/api_server.h"
 #include "node/http/api_server/api_service.h"
 #include "node/node_components.h"
@@ -41,8 +42,9 @@ class BulkServices {
   const NodeSettings& settings_ = node_.settings;
   RelayState& state_ = node_.state;
   const Clock& clock_ = node_.clock;
-  std::unique_ptr<ApiService> api_;
   std::unique_ptr<SuppressionFrontend> suppression_;
+  std::unique_ptr<TemplateStore> templates_;
+  std::unique_ptr<ApiService> api_;
   std::unique_ptr<Mailings> mailings_;
   std::unique_ptr<FeedbackServices> feedback_;
   std::unique_ptr<ApiServer> api_server_;  // Null if the node file has no `api`.

@@ -56,6 +56,11 @@ void ReadStreamFeedback(const ConfigScope& scope, StreamSettings* stream) {
                                             text));
     }
   }
+  scope.ReadFlag("allow_tracking", &stream->allow_tracking);
+  if (stream->allow_tracking && !scope.Has("unsubscribe_url")) {
+    scope.Problem("allow_tracking",
+                  "tracking needs the public URL of the HTTP API; set unsubscribe_url");
+  }
   if (!scope.Has("unsubscribe_url")) return;
   std::string& url = stream->unsubscribe_url;
   url = scope.Text("unsubscribe_url");

@@ -38,6 +38,17 @@ TEST(StreamReaderTest, InvalidStreamsAreRefused) {
   EXPECT_FALSE(ReadPolicy(R"(streams { name: "s" })", {.feature_level = 2}).ok());
 }
 
+TEST(StreamReaderTest, TrackingNeedsAPublicUrlAndFeatureLevelSix) {
+  EXPECT_FALSE(ReadPolicy("streams { name: 'a' allow_tracking: true }").ok());
+  const std::string text =
+      "streams { name: 'a' allow_tracking: true unsubscribe_url: 'https://a.example' }";
+  EXPECT_FALSE(ReadPolicy(text, {.feature_level = 5}).ok());
+  const auto policy = ReadPolicy(text, {.feature_level = 6});
+  ASSERT_TRUE(policy.ok());
+  EXPECT_TRUE(FindStream(policy.settings, "a")->allow_tracking);
+  EXPECT_FALSE(FindStream(policy.settings, kBulkStream)->allow_tracking);
+}
+
 TEST(StreamReaderTest, ChecksTheUnsubscribePage) {
   const auto is_valid = [](const std::string& fields) {
     return ReadPolicy("streams { name: 'a' unsubscribe_page { " + fields + " } }").ok();

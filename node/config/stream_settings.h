@@ -47,6 +47,7 @@ struct StreamSettings {
   std::string return_domain;              // Lower case A-labels; empty: none.
   std::string unsubscribe_url;            // Without a final slash; empty: none.
   UnsubscribeTexts unsubscribe_page = {};
+  bool allow_tracking = false;  // Only with `unsubscribe_url`.
 };
 
 struct Streams {

@@ -26,7 +26,7 @@ constexpr std::array kEventTypes = std::to_array<std::string_view>(
      "released", "complained", "unsubscribed", "unclassified", "missing"});
 // Consumers that were written before these existed must not get them unasked.
 constexpr std::array kNamedEventTypes = std::to_array<std::string_view>(
-    {"action_began", "action_ended", "unreported", "evicted", "digest"});
+    {"action_began", "action_ended", "unreported", "evicted", "digest", "opened", "clicked"});
 
 }  // namespace
 
@@ -128,6 +128,8 @@ absl::Status CheckEventType(std::string_view type) {
                     type.substr(0, 100), fmt::join(kEventTypes, ", "),
                     fmt::join(kNamedEventTypes, ", "));
 }
+
+bool IsTrackingEventType(std::string_view type) { return type == "opened" || type == "clicked"; }
 
 bool IsNamedEventType(std::string_view type) {
   return std::count(kNamedEventTypes.begin(), kNamedEventTypes.end(), type) > 0;

@@ -37,5 +37,6 @@ std::string SigningKeyOf(std::string_view secret);
 absl::Status CheckEventType(std::string_view type);
 // Whether a consumer gets such events only if it names their type.
 bool IsNamedEventType(std::string_view type);
+bool IsTrackingEventType(std::string_view type);
 
 }  // namespace holdfast::node

@@ -39,6 +39,8 @@ struct MailingSendArguments {
   std::string not_after;
   std::string test_to;
   bool allow_raw_html = false;
+  bool track_opens = false;
+  bool track_clicks = false;
   bool allow_dead_link = false;
   bool skip_invalid = false;
   bool include_unsubscribed = false;
@@ -155,6 +157,8 @@ class MailingSender {
     }
     request_.mutable_tags()->Assign(arguments_.tags.begin(), arguments_.tags.end());
     request_.mutable_content()->set_allow_raw_html(arguments_.allow_raw_html);
+    request_.set_track_opens(arguments_.track_opens);
+    request_.set_track_clicks(arguments_.track_clicks);
     request_.set_skip_invalid(arguments_.skip_invalid);
     request_.set_no_summary(arguments_.no_summary);
     request_.set_allow_dead_link(arguments_.allow_dead_link);
@@ -503,6 +507,10 @@ void AddMailingContentOptions(CLI::App& verb, MailingSendArguments& arguments) {
   verb.add_option("--attach", arguments.attachments, "file to attach; repeatable");
   verb.add_flag("--allow-raw-html", arguments.allow_raw_html,
                 "permit {{{column}}}, which inserts HTML without escaping");
+  verb.add_flag("--track-opens", arguments.track_opens,
+                "count who loads the HTML part's images, if the stream allows tracking");
+  verb.add_flag("--track-clicks", arguments.track_clicks,
+                "count who follows a link in the HTML part, if the stream allows tracking");
 }
 
 }  // namespace

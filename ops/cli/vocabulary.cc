@@ -25,7 +25,7 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
      "--password-stdin --problems --purge --quarantined --remote-admin --removed --require-https "
      "--prune --secret-stdin --set-secrets "
      "--shared-only --skip-invalid --skip-unhosted --ssh --store-only --submission --test-mail "
-     "--test-route "
+     "--test-route --track-clicks --track-opens "
      "--delivered --trusted-clients --undo --unreleased --unreported --version --waiting --watch "
      "--yes"},
     {"ADDRESS",

@@ -40,6 +40,9 @@ absl::Status ApplyStep::RecordFeedback(const command::Feedback& feedback) {
   if (StateVersion() < kFeedbackStateVersion) {
     return absl::FailedPreconditionError("feedback needs feature level 3");
   }
+  if (IsOpenOrClick(feedback) && StateVersion() < kTrackingStateVersion) {
+    return absl::FailedPreconditionError("opens and clicks need feature level 6");
+  }
   if (!QueueId::Parse(feedback.queue_id()) || feedback.stamped_us() < 0 ||
       feedback.address_hash().size() > kFeedbackHashBytesMax) {
     return absl::InvalidArgumentError("feedback has an invalid queue id, time or address hash");

@@ -28,9 +28,17 @@ std::string_view FeedbackEventType(const command::Feedback& feedback) {
       return "complained";
     case command::Feedback::UNSUBSCRIBE:
       return "unsubscribed";
+    case command::Feedback::OPEN:
+      return "opened";
+    case command::Feedback::CLICK:
+      return "clicked";
     default:
       return "unclassified";
   }
+}
+
+bool IsOpenOrClick(const command::Feedback& feedback) {
+  return feedback.kind() == command::Feedback::OPEN || feedback.kind() == command::Feedback::CLICK;
 }
 
 std::shared_ptr<const MessageLabels> LabelsOf(const command::Envelope& envelope) {

@@ -33,13 +33,15 @@ class WebhookCursor;
 namespace holdfast::queue {
 
 inline constexpr uint32_t kFeedbackStateVersion = 3;
+inline constexpr uint32_t kTrackingStateVersion = 6;
 // Longer than a return path is valid.
 inline constexpr absl::Duration kFeedbackRememberedFor = absl::Hours(35 * 24);
 inline constexpr size_t kFeedbackHashBytesMax = 32;
 inline constexpr size_t kWebhookNameBytesMax = 64;
 
-// "bounced", "deferred", "complained", "unsubscribed" or "unclassified".
+// "bounced", "deferred", "complained", "unsubscribed", "opened", "clicked" or "unclassified".
 std::string_view FeedbackEventType(const command::Feedback& feedback);
+bool IsOpenOrClick(const command::Feedback& feedback);
 
 // Null if the envelope has no stream, mailing, tags or metadata.
 std::shared_ptr<const MessageLabels> LabelsOf(const command::Envelope& envelope);

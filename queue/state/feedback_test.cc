@@ -11,9 +11,9 @@ namespace {
 
 class LateFeedbackTest : public ::testing::Test {
  protected:
-  void Raise() {
+  void Raise(uint32_t version = kFeedbackStateVersion) {
     command::Command raise;
-    raise.mutable_raise_state_version()->set_version(kFeedbackStateVersion);
+    raise.mutable_raise_state_version()->set_version(version);
     ASSERT_TRUE(queue_.Apply(raise).verdict.ok());
   }
   ApplyResult Report(command::Feedback::Kind kind, uint32_t id, char recipient = 'a', int day = 0) {
@@ -23,7 +23,7 @@ class LateFeedbackTest : public ::testing::Test {
     feedback.set_queue_id(testing::TestId(id).ToString());
     feedback.set_address_hash(std::string(12, recipient));
     feedback.set_stream("news");
-    feedback.set_suppress(true);
+    feedback.set_suppress(!IsOpenOrClick(feedback));
     feedback.set_stamped_us(absl::ToInt64Microseconds(absl::Hours(24 * day + 1)));
     return queue_.Apply(command);
   }
@@ -69,6 +69,18 @@ TEST_F(LateFeedbackTest, CountsOncePerMessageRecipientAndKind) {
   EXPECT_EQ(Report(command::Feedback::BOUNCE, 1, 'b').events.size(), 1);
   EXPECT_EQ(Report(command::Feedback::BOUNCE, 2).events.size(), 1);
   EXPECT_EQ(Report(command::Feedback::COMPLAINT, 1).events.size(), 1);
+}
+
+TEST_F(LateFeedbackTest, OpensAndClicksNeedStateVersionSixAndCountOnce) {
+  Raise(kTrackingStateVersion - 1);
+  EXPECT_TRUE(absl::IsFailedPrecondition(Report(command::Feedback::OPEN, 1).verdict));
+  EXPECT_TRUE(absl::IsFailedPrecondition(Report(command::Feedback::CLICK, 1).verdict));
+  Raise(kTrackingStateVersion);
+  for (const command::Feedback::Kind kind : {command::Feedback::OPEN, command::Feedback::CLICK}) {
+    EXPECT_EQ(Report(kind, 1).events.size(), 1u);
+    EXPECT_TRUE(absl::IsAlreadyExists(Report(kind, 1).verdict));
+  }
+  EXPECT_EQ(TakePending(), 0u);
 }
 
 TEST_F(LateFeedbackTest, ARepeatedUnsubscribeSuppressesAgainWithoutAnEvent) {

@@ -356,6 +356,10 @@ void MailingLedger::OnFeedback(const command::Feedback& feedback) {
       stats.set_complaints(stats.complaints() + 1);
     } else if (feedback.kind() == command::Feedback::UNSUBSCRIBE) {
       stats.set_unsubscribes(stats.unsubscribes() + 1);
+    } else if (feedback.kind() == command::Feedback::OPEN) {
+      stats.set_opens(stats.opens() + 1);
+    } else if (feedback.kind() == command::Feedback::CLICK) {
+      stats.set_clicks(stats.clicks() + 1);
     } else if (feedback.kind() == command::Feedback::BOUNCE) {
       stats.set_late_bounces(stats.late_bounces() + 1);
       if (feedback.bounce_class() == kUnknownUserReason) {

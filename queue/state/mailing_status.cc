@@ -35,6 +35,8 @@ class MailingSum {
     sum_.set_late_unknown_users(sum_.late_unknown_users() + part.late_unknown_users());
     sum_.set_complaints(sum_.complaints() + part.complaints());
     sum_.set_unsubscribes(sum_.unsubscribes() + part.unsubscribes());
+    sum_.set_opens(sum_.opens() + part.opens());
+    sum_.set_clicks(sum_.clicks() + part.clicks());
     sum_.set_active_us(std::max(sum_.active_us(), part.active_us()));
     for (const rows::ReceiverCounts& receiver : part.receivers()) AddReceiver(receiver);
     for (const rows::ReasonCount& reason : part.reasons()) {

@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "smtp/compose/tracking.h"
 
 namespace holdfast::smtp {
 
@@ -75,7 +76,8 @@ struct MessageStamp {
 };
 
 // Errors: kInvalidArgument, with a message that begins with the member: "subject: ...".
-absl::StatusOr<std::string> Compose(const Draft& draft, const MessageStamp& stamp);
+absl::StatusOr<std::string> Compose(const Draft& draft, const MessageStamp& stamp,
+                                    const Tracker& tracker = {});
 
 // The member that an error of Compose() or MessageTemplate::Compile() is about, as a JSON pointer
 // with the names of Draft: "/subject", "/to/2", "/headers/X-Tag", "/attachments/0/filename".

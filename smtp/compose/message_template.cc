@@ -34,6 +34,7 @@ struct MessageTemplate::Compiled {
   Program text;
   Program html;
   std::vector<EncodedPart> attachments;
+  bool provider_dialect = false;
 
   // Derived from the members above.
   bool uses_unsubscribe_url = false;
@@ -52,8 +53,11 @@ using CompiledTemplate = MessageTemplate::Compiled;
 
 // The version of the serialized form and of the renderer. A change that alters the bytes of any
 // message needs a new one, and the old renderer stays for mail that is queued.
-// Version 2 adds Handlebars. Other templates are still stored as version 1.
-constexpr uint32_t kRendererVersion = 2;
+// Version 2 adds Handlebars, and version 3 is the providers' dialect. A template is stored with the
+// lowest version that has what it uses.
+constexpr uint32_t kHandlebarsVersion = 2;
+constexpr uint32_t kProviderDialectVersion = 3;
+constexpr uint32_t kRendererVersion = 3;
 constexpr std::string_view kTemplateMagic = "HFT";
 
 absl::Status DraftError(std::string_view member, std::string_view reason) {
@@ -96,7 +100,11 @@ void Summarize(CompiledTemplate& compiled) {
 class DraftCompiler {
  public:
   // `options` is null for a single message.
-  explicit DraftCompiler(const TemplateOptions* options) : options_(options) {}
+  explicit DraftCompiler(const TemplateOptions* options)
+      : options_(options),
+        placeholders_(options == nullptr ? Placeholders({}, {})
+                                         : Placeholders(options->placeholders,
+                                                        options->unsubscribe_placeholders)) {}
 
   absl::StatusOr<CompiledTemplate> Compile(const Draft& draft) {
     HOLDFAST_RETURN_IF_ERROR(AddFrom(draft.from));
@@ -130,15 +138,16 @@ class DraftCompiler {
  private:
   absl::StatusOr<Program> CompileText(std::string_view member, std::string_view source) const {
     if (!IsUtf8(source)) return DraftError(member, "the text is not UTF-8");
-    if (options_ == nullptr) return CompilePlaceholders(source, {}, {});
+    if (options_ == nullptr) return CompilePlaceholders(source, placeholders_);
     if (source.size() > kExpandedTextBytesMax) {
       return DraftError(member,
                         format("the text is longer than {} KiB", kExpandedTextBytesMax / 1024));
     }
-    absl::StatusOr<Program> program =
-        options_->mustache ? CompileMustache(source, {member == "html", options_->allow_raw_html})
-                           : CompilePlaceholders(source, options_->placeholders,
-                                                 options_->unsubscribe_placeholders);
+    const MustacheOptions mustache{member == "html", options_->allow_raw_html,
+                                   options_->provider_dialect ? &placeholders_ : nullptr};
+    absl::StatusOr<Program> program = options_->mustache
+                                          ? CompileMustache(source, mustache)
+                                          : CompilePlaceholders(source, placeholders_);
     if (!program.ok()) return Annotate(program.status(), member);
     return program;
   }
@@ -234,6 +243,7 @@ class DraftCompiler {
   }
 
   const TemplateOptions* const options_;
+  const Placeholders placeholders_;
   CompiledTemplate compiled_;
 };
 
@@ -258,7 +268,9 @@ absl::Status CheckTemplateOptions(const TemplateOptions& options) {
 class MessageRenderer {
  public:
   MessageRenderer(const CompiledTemplate& compiled, const TemplateRecipient& recipient)
-      : compiled_(compiled), recipient_(recipient), evaluator_(ReadScopes()) {}
+      : compiled_(compiled),
+        recipient_(recipient),
+        evaluator_(ReadScopes(), {.provider_dialect = compiled.provider_dialect}) {}
 
   absl::StatusOr<uint64_t> Check() {
     if (recipient_.variables.size() > kVariablesBytesMax) {
@@ -305,10 +317,22 @@ class MessageRenderer {
     if (!compiled_.html.empty()) {
       HOLDFAST_RETURN_IF_ERROR(Run("html", compiled_.html, text_bytes_max, &parts.html.emplace()));
     }
+    if (recipient_.tracker.url_of && recipient_.tracker.wanted.any()) Track(parts);
     return WriteMessage(parts, compiled_.attachments, stamp.boundary_seed);
   }
 
  private:
+  void Track(MessageParts& parts) {
+    UnsubscribeTargets unsubscribe = ListUnsubscribeTargets(parts.header);
+    // The recipient's variables may have a URL of their own.
+    const Program variable = {{Instruction::kUnescaped, 1, 0, std::string(kUnsubscribeVariable)}};
+    if (std::string url; Run("text", variable, kFieldValueBytesMax, &url).ok()) {
+      unsubscribe.insert(LinkTarget(url));
+    }
+    if (parts.text) parts.text = TrackedText(*parts.text, recipient_.tracker, unsubscribe);
+    if (parts.html) parts.html = TrackedHtml(*parts.html, recipient_.tracker, unsubscribe);
+  }
+
   // Also sets the members that are declared before `evaluator_`.
   std::vector<Value> ReadScopes() {
     std::string_view rest = recipient_.variables;
@@ -321,8 +345,10 @@ class MessageRenderer {
       }
     }
     VariablesWriter writer;
-    writer.Key("email").Text(recipient_.address);
-    if (!display_name_.empty()) writer.Key("name").Text(display_name_);
+    if (!compiled_.provider_dialect) {
+      writer.Key("email").Text(recipient_.address);
+      if (!display_name_.empty()) writer.Key("name").Text(display_name_);
+    }
     if (!recipient_.unsubscribe_url.empty()) {
       writer.Key(kUnsubscribeVariable).Text(recipient_.unsubscribe_url);
     }
@@ -394,7 +420,7 @@ class MessageRenderer {
   }
 
   const CompiledTemplate& compiled_;
-  const TemplateRecipient recipient_;
+  const TemplateRecipient& recipient_;
   std::string_view display_name_;
   std::vector<Member> own_fields_;
   std::string built_in_;
@@ -454,13 +480,15 @@ std::string RenderedMessage::Joined() const {
   return joined;
 }
 
-absl::StatusOr<std::string> Compose(const Draft& draft, const MessageStamp& stamp) {
+absl::StatusOr<std::string> Compose(const Draft& draft, const MessageStamp& stamp,
+                                    const Tracker& tracker) {
   HOLDFAST_ASSIGN_OR_RETURN(const CompiledTemplate compiled, DraftCompiler(nullptr).Compile(draft));
   MessageStamp unique = stamp;
   HOLDFAST_ASSIGN_OR_RETURN(unique.boundary_seed, UnusedSeed(compiled, stamp.boundary_seed));
-  HOLDFAST_ASSIGN_OR_RETURN(
-      const RenderedMessage message,
-      MessageRenderer(compiled, {}).Render(unique, std::max(draft.text.size(), draft.html.size())));
+  const TemplateRecipient nobody{.tracker = tracker};
+  HOLDFAST_ASSIGN_OR_RETURN(const RenderedMessage message,
+                            MessageRenderer(compiled, nobody)
+                                .Render(unique, std::max(draft.text.size(), draft.html.size())));
   return message.Joined();
 }
 
@@ -473,6 +501,7 @@ absl::StatusOr<MessageTemplate> MessageTemplate::Compile(const Draft& draft,
   if (!draft.to.empty()) return DraftError("to", "a mailing takes it from each recipient");
   HOLDFAST_ASSIGN_OR_RETURN(Compiled compiled, DraftCompiler(&options).Compile(draft));
   compiled.defaults = options.defaults;
+  compiled.provider_dialect = options.provider_dialect;
   Summarize(compiled);
   MessageTemplate result(std::make_shared<const Compiled>(std::move(compiled)));
   if (result.Serialize().size() > kTemplateBytesMax) {
@@ -486,7 +515,8 @@ absl::StatusOr<MessageTemplate> MessageTemplate::Compile(const Draft& draft,
 
 std::string MessageTemplate::Serialize() const {
   std::string out(kTemplateMagic);
-  wire::PutNumber(out, compiled_->uses_handlebars ? kRendererVersion : 1);
+  const uint32_t own_dialect = compiled_->uses_handlebars ? kHandlebarsVersion : 1;
+  wire::PutNumber(out, compiled_->provider_dialect ? kProviderDialectVersion : own_dialect);
   wire::PutString(out, compiled_->from_address);
   wire::PutString(out, compiled_->defaults);
   wire::PutNumber(out, compiled_->fields.size());
@@ -519,6 +549,7 @@ absl::StatusOr<MessageTemplate> MessageTemplate::Parse(std::string_view serializ
         format("the template needs renderer version {}; upgrade this node", version));
   }
   Compiled compiled;
+  compiled.provider_dialect = version == kProviderDialectVersion;
   compiled.from_address = reader.String();
   compiled.defaults = reader.String();
   compiled.fields.resize(reader.Number(kDraftFieldsMax + 4));

@@ -41,13 +41,17 @@ struct TemplateOptions {
   std::vector<std::string> placeholders;
   // Each is replaced by the unsubscribe URL.
   std::vector<std::string> unsubscribe_placeholders;
+  // As Mailgun and SendGrid read stored templates: a missing variable is empty, and `email` and
+  // `name` are not built in. The placeholders are replaced too, and are escaped in HTML.
+  bool provider_dialect = false;
 };
 
 struct TemplateRecipient {
-  std::string_view address;
-  std::string_view variables;  // See variables.h.
+  std::string_view address = {};
+  std::string_view variables = {};  // See variables.h.
   // Empty: there is none. Check() needs only a URL of about the right length.
-  std::string_view unsubscribe_url;
+  std::string_view unsubscribe_url = {};
+  Tracker tracker = {};  // Only for Render().
 };
 
 struct RenderedMessage {

@@ -5,8 +5,6 @@
 
 #include <algorithm>
 #include <array>
-#include <map>
-#include <set>
 #include <utility>
 
 #include "base/ascii.h"
@@ -58,13 +56,11 @@ class MustacheCompiler {
 
   absl::StatusOr<Program> Compile() {
     if (handlebars_) program_.push_back({Instruction::kHandlebars, 1, 0, ""});
-    for (size_t tags = 1;; ++tags) {
-      const size_t open = source_.find("{{", at_);
-      if (open == kNotFound) break;
-      if (tags > kTagsMax) return Error(format("the text has more than {} tags", kTagsMax));
+    for (size_t open = 0; (open = source_.find("{{", at_)) != kNotFound;) {
+      if (++tags_ > kTagsMax) return Error(format("the text has more than {} tags", kTagsMax));
       HOLDFAST_RETURN_IF_ERROR(TakeTag(open));
     }
-    AddLiteral(source_.substr(at_));
+    HOLDFAST_RETURN_IF_ERROR(AddLiteral(source_.substr(at_)));
     if (open_.empty()) return std::move(program_);
     const OpenSection& section = open_.back();
     return ErrorInLine(section.line, format("the section {} is not closed; add {{{{/{}}}}}",
@@ -89,8 +85,12 @@ class MustacheCompiler {
 
   absl::Status Error(std::string_view reason) const { return ErrorInLine(line_, reason); }
 
-  void AddLiteral(std::string_view text) {
+  absl::Status AddLiteral(std::string_view text) {
+    if (options_.placeholders != nullptr) {
+      return options_.placeholders->Compile(text, line_, tags_, program_);
+    }
     if (!text.empty()) program_.push_back({Instruction::kLiteral, line_, 0, std::string(text)});
+    return absl::OkStatus();
   }
 
   // A section or comment tag that is alone on its line takes the line with it.
@@ -144,7 +144,7 @@ class MustacheCompiler {
     const std::string_view before = source_.substr(at_, open - at_);
     size_t begin = handlebars_ && before.ends_with('\\') ? open - 1 : open;
     if (begin < open && !before.ends_with("\\\\")) {
-      AddLiteral(format("{}{{{{", source_.substr(at_, begin - at_)));
+      HOLDFAST_RETURN_IF_ERROR(AddLiteral(format("{}{{{{", source_.substr(at_, begin - at_))));
       SkipTo(open + 2);
       return absl::OkStatus();
     }
@@ -153,7 +153,7 @@ class MustacheCompiler {
     if (std::string_view(" &{").find(tag.sigil) == kNotFound) WidenIfStandalone(begin, end);
     while (tag.strips_left && begin > at_ && IsBlankOrLineEnd(source_[begin - 1])) --begin;
     while (tag.strips_right && end < source_.size() && IsBlankOrLineEnd(source_[end])) ++end;
-    AddLiteral(source_.substr(at_, begin - at_));
+    HOLDFAST_RETURN_IF_ERROR(AddLiteral(source_.substr(at_, begin - at_)));
     SkipTo(open);
     if (tag.end == kNotFound) return Error(format("a tag is not closed; add {}", tag.closer));
     HOLDFAST_RETURN_IF_ERROR(AddTag(tag.sigil, tag.content));
@@ -181,6 +181,10 @@ class MustacheCompiler {
   absl::Status Add(Instruction::Op op, std::string_view name) {
     if (!(handlebars_ ? IsHandlebarsPath(name) : IsVariableName(name))) {
       return Error(format("{} is not a variable name", Excerpt(name)));
+    }
+    if (options_.placeholders != nullptr && FirstWordOfTag(name) != name &&
+        FirstWordOfTag(name).find('[') == kNotFound) {
+      return UnknownHelper(line_, name);
     }
     if (IsSectionOp(op)) branches_.push_back(program_.size());
     if (branches_.size() > kBranchDepthMax) {
@@ -254,6 +258,7 @@ class MustacheCompiler {
   const bool handlebars_;
   size_t at_ = 0;  // The source before this is compiled.
   uint32_t line_ = 1;
+  size_t tags_ = 0;
   Program program_;
   std::vector<OpenSection> open_;
   std::vector<size_t> branches_;  // The instructions whose `end` is not known yet.
@@ -305,33 +310,31 @@ absl::StatusOr<Program> CompileMustache(std::string_view source, const MustacheO
   return MustacheCompiler(source, options).Compile();
 }
 
-absl::StatusOr<Program> CompilePlaceholders(std::string_view source,
-                                            const std::vector<std::string>& placeholders,
-                                            const std::vector<std::string>& unsubscribe) {
-  std::map<std::string_view, bool> is_unsubscribe;
-  for (const std::string& one : unsubscribe) is_unsubscribe[one] = true;
-  for (const std::string& one : placeholders) is_unsubscribe[one] = false;
-  is_unsubscribe.erase("");
-  std::array<bool, 256> may_begin = {};
-  for (const auto& entry : is_unsubscribe) {
-    may_begin[static_cast<unsigned char>(entry.first.front())] = true;
+Placeholders::Placeholders(const std::vector<std::string>& variables,
+                           const std::vector<std::string>& unsubscribe) {
+  for (const std::string& one : unsubscribe) is_unsubscribe_[one] = true;
+  for (const std::string& one : variables) is_unsubscribe_[one] = false;
+  is_unsubscribe_.erase("");
+  for (const auto& entry : is_unsubscribe_) {
+    may_begin_[static_cast<unsigned char>(entry.first.front())] = true;
   }
-  Program program;
-  uint32_t line = 1;
+}
+
+absl::Status Placeholders::Compile(std::string_view source, uint32_t line, size_t& tags,
+                                   Program& program) const {
   size_t done = 0;
-  size_t tags = 0;
   for (size_t at = 0; at < source.size(); ++at) {
-    if (at < done || !may_begin[static_cast<unsigned char>(source[at])]) continue;
+    if (at < done || !may_begin_[static_cast<unsigned char>(source[at])]) continue;
     // The longest prefix of `rest` in the map is its predecessor, or a prefix of what both share.
     std::string_view rest = source.substr(at);
-    auto match = is_unsubscribe.upper_bound(rest);
-    while (match != is_unsubscribe.begin() && !rest.starts_with(std::prev(match)->first)) {
+    auto match = is_unsubscribe_.upper_bound(rest);
+    while (match != is_unsubscribe_.begin() && !rest.starts_with(std::prev(match)->first)) {
       const std::string_view other = std::prev(match)->first;
       const auto differs = std::mismatch(rest.begin(), rest.end(), other.begin(), other.end());
       rest = rest.substr(0, static_cast<size_t>(differs.first - rest.begin()));
-      match = is_unsubscribe.upper_bound(rest);
+      match = is_unsubscribe_.upper_bound(rest);
     }
-    if (match == is_unsubscribe.begin()) continue;
+    if (match == is_unsubscribe_.begin()) continue;
     --match;
     const std::string_view before = source.substr(done, at - done);
     if (!before.empty()) program.push_back({Instruction::kLiteral, line, 0, std::string(before)});
@@ -339,13 +342,22 @@ absl::StatusOr<Program> CompilePlaceholders(std::string_view source,
     if (++tags > kTagsMax) {
       return ErrorInLine(line, format("the text has more than {} placeholders", kTagsMax));
     }
+    const std::string_view root = IsHandlebars(program) ? "@root." : "";
     program.push_back({match->second ? Instruction::kEscaped : Instruction::kPlaceholder, line, 0,
-                       std::string(match->second ? kUnsubscribeVariable : match->first)});
+                       match->second ? format("{}{}", root, kUnsubscribeVariable) : match->first});
     done = at + match->first.size();
   }
   if (done < source.size()) {
     program.push_back({Instruction::kLiteral, line, 0, std::string(source.substr(done))});
   }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<Program> CompilePlaceholders(std::string_view source,
+                                            const Placeholders& placeholders) {
+  Program program;
+  size_t tags = 0;
+  HOLDFAST_RETURN_IF_ERROR(placeholders.Compile(source, 1, tags, program));
   return program;
 }
 
@@ -410,7 +422,9 @@ bool Evaluator::RunRange(size_t begin, size_t end, bool in_url) {
       at = one.end;
       continue;
     }
-    Escape escape = html_ && one.op == Instruction::kEscaped ? Escape::kHtml : Escape::kNone;
+    const bool is_escaped = one.op == Instruction::kEscaped ||
+                            (one.op == Instruction::kPlaceholder && options_.provider_dialect);
+    Escape escape = html_ && is_escaped ? Escape::kHtml : Escape::kNone;
     if (in_url) escape = Escape::kUrl;
     const bool literal = one.op == Instruction::kLiteral;
     if (!(literal ? Put(one, one.text) : PutVariable(one, escape))) return false;
@@ -467,24 +481,30 @@ bool Evaluator::RunWithScope(size_t at, const Value& scope, const Position* posi
   return go_on;
 }
 
+void Evaluator::NoteMissing(const Instruction& tag) {
+  std::string_view name = tag.text;
+  while (SkipTagPrefix("../", name) || SkipTagPrefix("@root.", name)) continue;
+  if (options_.provider_dialect && name != kUnsubscribeVariable) return;
+  if (IsHandlebars(*program_) && FindInScopes(name, 0)) {
+    Fail(tag, format("the variable {} is missing in this item; for the recipient's, write "
+                     "{{{{@root.{}}}}}",
+                     Excerpt(tag.text), name));
+  } else if (name == kUnsubscribeVariable) {
+    Fail(tag, options_.is_single_message
+                  ? "only a mailing has an unsubscribe URL; give the variable a value"
+                  : "there is no unsubscribe URL; set unsubscribe_url in the stream's policy");
+  } else {
+    Fail(tag, format("the variable {} is missing; give it a value, which may be empty",
+                     Excerpt(tag.text)));
+  }
+}
+
 bool Evaluator::PutVariable(const Instruction& tag, Escape escape) {
   const bool placeholder = tag.op == Instruction::kPlaceholder;
   const std::optional<Value> value = placeholder ? FindInScopes(tag.text, 0) : Find(tag.text);
   if (!value) {
     if (placeholder) return Put(tag, tag.text);
-    if (!error_.ok()) return true;
-    std::string_view name = tag.text;
-    while (SkipTagPrefix("../", name) || SkipTagPrefix("@root.", name)) continue;
-    if (IsHandlebars(*program_) && FindInScopes(name, 0)) {
-      Fail(tag, format("the variable {} is missing in this item; for the recipient's, write "
-                       "{{{{@root.{}}}}}",
-                       Excerpt(tag.text), name));
-    } else if (name == kUnsubscribeVariable) {
-      Fail(tag, "there is no unsubscribe URL; set unsubscribe_url in the stream's policy");
-    } else {
-      Fail(tag, format("the variable {} is missing; give it a value, which may be empty",
-                       Excerpt(tag.text)));
-    }
+    if (error_.ok()) NoteMissing(tag);
     return true;
   }
   switch (value->kind) {

@@ -23,8 +23,10 @@
 // Limits:  the constants below.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -70,16 +72,34 @@ struct Instruction {
 };
 using Program = std::vector<Instruction>;
 
+// The template syntax of other providers; see TemplateOptions. The longest match wins.
+class Placeholders {
+ public:
+  Placeholders(const std::vector<std::string>& variables,
+               const std::vector<std::string>& unsubscribe);
+
+  // Appends the instructions for `source`, which begins in `line`, and adds its placeholders to
+  // `tags`. Errors: kInvalidArgument, if those become more than kTagsMax.
+  absl::Status Compile(std::string_view source, uint32_t line, size_t& tags,
+                       Program& program) const;
+
+ private:
+  std::map<std::string, bool, std::less<>> is_unsubscribe_;
+  std::array<bool, 256> may_begin_ = {};
+};
+
 struct MustacheOptions {
   bool html = false;
   bool allow_raw_html = false;
+  // Not null: the providers' dialect. These are found between the tags, and a tag that calls a
+  // helper is refused, because it would otherwise be a missing variable, and so empty.
+  const Placeholders* placeholders = nullptr;
 };
 // Errors: kInvalidArgument, "line 3: ...".
 absl::StatusOr<Program> CompileMustache(std::string_view source, const MustacheOptions& options);
-// For the template syntax of other providers; see TemplateOptions. The longest match wins.
+// For a text without tags.
 absl::StatusOr<Program> CompilePlaceholders(std::string_view source,
-                                            const std::vector<std::string>& placeholders,
-                                            const std::vector<std::string>& unsubscribe);
+                                            const Placeholders& placeholders);
 
 bool IsConstant(const Program& program);
 bool IsHandlebars(const Program& program);
@@ -87,10 +107,16 @@ void SerializeProgram(const Program& program, std::string& out);
 // Removes a program from the front of `bytes`; nullopt if it is malformed.
 std::optional<Program> TakeProgram(std::string_view& bytes);
 
+struct EvaluatorOptions {
+  bool provider_dialect = false;   // See TemplateOptions.
+  bool is_single_message = false;  // It is no part of a mailing, so it has no unsubscribe URL.
+};
+
 class Evaluator {
  public:
   // Names are looked up from the last scope to the first. What they refer to outlives this object.
-  explicit Evaluator(std::vector<Value> scopes) : scopes_(std::move(scopes)) {}
+  explicit Evaluator(std::vector<Value> scopes, EvaluatorOptions options = {})
+      : scopes_(std::move(scopes)), options_(options) {}
 
   // Appends the result to `out`, or only measures it if that is null.
   // Errors: kInvalidArgument, "line 3: ...". After a missing variable, `out` is still complete,
@@ -122,6 +148,7 @@ class Evaluator {
   bool RunLoop(size_t at, const Value& items, bool in_url);
   bool RunWithScope(size_t at, const Value& scope, const Position* position, bool in_url);
   bool PutVariable(const Instruction& tag, Escape escape);
+  void NoteMissing(const Instruction& tag);
   bool PutEscaped(const Instruction& tag, std::string_view text, Escape escape);
   bool Put(const Instruction& tag, std::string_view text);
   bool Step(const Instruction& tag);
@@ -138,6 +165,7 @@ class Evaluator {
   Value NumberValue(size_t number);
 
   std::vector<Value> scopes_;
+  const EvaluatorOptions options_;
   std::vector<Frame> frames_;
   std::map<size_t, std::string> numbers_;  // The texts that NumberValue() refers to.
   size_t steps_ = 0;

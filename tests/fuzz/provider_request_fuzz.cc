@@ -13,6 +13,13 @@
 namespace holdfast::node {
 namespace {
 
+absl::StatusOr<StoredTemplate> AnyTemplate(std::string_view) {
+  StoredTemplate stored;
+  stored.set_subject("{{v}}");
+  stored.set_html("{{#each recipient.l}}{{this}}%recipient.v%{{/each}}{{v}}");
+  return stored;
+}
+
 void Convert(ProviderMail mail) {
   HOLDFAST_CHECK(mail.RecipientCount() > 0 && mail.RecipientCount() <= kProviderRecipientsMax);
   HOLDFAST_CHECK(mail.is_mailing || mail.personalizations.size() == 1);
@@ -29,7 +36,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   if (const auto form = node::ParseUrlEncoded(input); form.ok()) {
     for (const bool mime : {false, true}) {
-      auto mail = node::ReadMailgunForm(*form, mime);
+      auto mail = node::ReadMailgunForm(*form, mime, node::AnyTemplate);
       if (mail.ok()) node::Convert(*std::move(mail));
     }
   }
@@ -39,7 +46,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   node::JsonValue document;
   node::ProviderMail mail;
-  if (!node::ParseJson(input, &document) && !node::ReadSendGridMail(document, &mail)) {
+  if (!node::ParseJson(input, &document) &&
+      !node::ReadSendGridMail(document, &mail, node::AnyTemplate)) {
     node::Convert(std::move(mail));
   }
   return 0;

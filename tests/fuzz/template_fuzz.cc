@@ -1,5 +1,6 @@
-// Fuzzes the template compiler, the stored forms and the renderer. The input is a subject, a text
-// and a value, separated by NUL; the whole is also read as a stored template and as variables.
+// Fuzzes the template compiler, the stored forms, the renderer and link tracking. The input is a
+// subject, a text and a value, separated by NUL; the whole is also read as a stored template, as
+// variables and as HTML.
 // A recipient that passes the check renders, and the message is well-formed whatever the value.
 #include <algorithm>
 #include <cstddef>
@@ -24,6 +25,13 @@ std::string TakePiece(std::string_view& input) {
   return std::string(piece);
 }
 
+// A target becomes the value of a Location field.
+std::string CheckedTrackingUrl(std::string_view target) {
+  HOLDFAST_CHECK(std::ranges::all_of(target, [](char c) { return c > ' ' && c < 0x7F; }));
+  HOLDFAST_CHECK(LinkTarget(target) == target);
+  return "https://t.example/";
+}
+
 void CheckMessage(const RenderedMessage& rendered) {
   const std::string message = rendered.Joined();
   HOLDFAST_CHECK(message.size() == rendered.bytes && IsSevenBit(message));
@@ -42,7 +50,7 @@ void CheckMessage(const RenderedMessage& rendered) {
   HOLDFAST_CHECK(DecodedParts(message).size() == 3);
 }
 
-void FuzzTemplate(std::string_view input, bool mustache) {
+void FuzzTemplate(std::string_view input, bool mustache, bool provider_dialect) {
   Draft draft;
   draft.subject = TakePiece(input);
   draft.from = {draft.subject, "news@shop.example"};
@@ -57,11 +65,15 @@ void FuzzTemplate(std::string_view input, bool mustache) {
   writer.End();
   std::string variables = writer.Finish();
   AddRecipientName(variables, input);
-  const auto compiled = MessageTemplate::Compile(draft, {false, "", mustache, {"v", "vv"}, {"%u"}});
+  const auto compiled =
+      MessageTemplate::Compile(draft, {false, "", mustache, {"v", "vv"}, {"%u"}, provider_dialect});
   if (!compiled.ok()) return;
   const auto parsed = MessageTemplate::Parse(compiled->Serialize());
   HOLDFAST_CHECK(parsed.ok() && parsed->Serialize() == compiled->Serialize());
-  const TemplateRecipient recipient{"a@people.example", variables, "https://u.example/u"};
+  const TemplateRecipient recipient{"a@people.example",
+                                    variables,
+                                    "https://u.example/u",
+                                    {{true, true, true}, CheckedTrackingUrl}};
   if (parsed->Check(recipient).ok()) CheckMessage(parsed->Render(recipient, {}).value());
 }
 
@@ -71,8 +83,11 @@ void FuzzTemplate(std::string_view input, bool mustache) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   namespace smtp = holdfast::smtp;
   const std::string_view input(reinterpret_cast<const char*>(data), size);
-  smtp::FuzzTemplate(input, true);
-  smtp::FuzzTemplate(input, false);
+  smtp::FuzzTemplate(input, true, false);
+  smtp::FuzzTemplate(input, true, true);
+  smtp::FuzzTemplate(input, false, false);
+  HOLDFAST_CHECK(smtp::TrackedHtml(input, {}, {}) == input);
+  smtp::TrackedHtml(input, {{true, true}, smtp::CheckedTrackingUrl}, {});
   if (const auto parsed = smtp::MessageTemplate::Parse(input); parsed.ok()) {
     parsed->Render({"a@people.example", input.substr(size / 2), ""}, {}).IgnoreError();
   }

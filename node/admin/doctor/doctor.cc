@@ -45,6 +45,27 @@ class DoctorService final : public AdminMethods<admin::Doctor> {
   Doctor& doctor_;
 };
 
+std::vector<LinkProbe> FetchLink(const std::string& url,
+                                 const std::vector<smtp::IpAddress>& addresses,
+                                 const std::function<bool()>& is_stopping) {
+  std::vector<Awaited<absl::StatusOr<HttpsAnswer>>> pages(addresses.size());
+  // One client would reuse its connection to the host for the other addresses.
+  std::vector<HttpsClient> clients(pages.size());
+  for (size_t i = 0; i < pages.size(); ++i) {
+    clients[i].Fetch({.url = url, .timeout = kLinkTimeout, .addresses = {addresses[i].ToString()}},
+                     pages[i].Callback());
+  }
+  std::vector<LinkProbe> probes;
+  for (size_t i = 0; i < pages.size(); ++i) {
+    const auto page = pages[i]
+                          .Wait(2 * kLinkTimeout, is_stopping)
+                          .value_or(absl::DeadlineExceededError("no answer"));
+    const HttpsAnswer answer = page.value_or(HttpsAnswer());
+    probes.push_back({addresses[i].ToString(), page.status(), answer.code, answer.body});
+  }
+  return probes;
+}
+
 }  // namespace
 
 Doctor::Doctor(Parts parts, PeerGate& gate)
@@ -197,24 +218,15 @@ void Doctor::ProbeLinks(const std::vector<MemberFacts>& members, Diagnosis* out)
     const auto is_v6 = [](const smtp::IpAddress& one) { return !one.is_v4(); };
     if (!std::ranges::all_of(addresses, is_v6) && !RouteSource(/*v4=*/false))
       std::erase_if(addresses, is_v6);
-    std::vector<LinkProbe>& probes = by_url[stream.unsubscribe_url];
-    std::vector<Awaited<absl::StatusOr<HttpsAnswer>>> pages(probes.empty() ? addresses.size() : 0);
-    // One client would reuse its connection to the host for the other addresses.
-    std::vector<HttpsClient> clients(pages.size());
-    for (size_t i = 0; i < pages.size(); ++i) {
-      clients[i].Fetch({.url = format("{}{}doctor", stream.unsubscribe_url, kUnsubscribePath),
-                        .timeout = kLinkTimeout,
-                        .addresses = {addresses[i].ToString()}},
-                       pages[i].Callback());
-    }
-    for (size_t i = 0; i < pages.size(); ++i) {
-      const auto page = pages[i]
-                            .Wait(2 * kLinkTimeout, IsStopping())
-                            .value_or(absl::DeadlineExceededError("no answer"));
-      const HttpsAnswer answer = page.value_or(HttpsAnswer());
-      probes.push_back({addresses[i].ToString(), page.status(), answer.code, answer.body});
-    }
-    DiagnoseLink(stream, probes, out);
+    const auto probe = [&](std::string_view path) -> const std::vector<LinkProbe>& {
+      const std::string url = format("{}{}doctor", stream.unsubscribe_url, path);
+      std::vector<LinkProbe>& probes = by_url[url];
+      if (probes.empty()) probes = FetchLink(url, addresses, IsStopping());
+      return probes;
+    };
+    DiagnoseLink(stream, probe(kUnsubscribePath), out);
+    // A reverse proxy may pass only the first path.
+    if (stream.allow_tracking) DiagnoseLink(stream, probe(kClickPath), out, "tracking");
   }
 }
 

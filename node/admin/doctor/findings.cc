@@ -486,14 +486,13 @@ std::vector<smtp::IpAddress> LinkAddresses(const StreamSettings& stream,
 }
 
 void DiagnoseLink(const StreamSettings& stream, const std::vector<LinkProbe>& probes,
-                  Diagnosis* out) {
+                  Diagnosis* out, const std::string& check) {
   std::map<std::string, std::set<std::string>> by_problem;
   for (const LinkProbe& one : probes) {
     std::string problem(Message(one.status));
     if (one.status.ok() && one.body.find(kInvalidLinkTitle) == std::string::npos) {
-      problem =
-          format("HTTP status {} without the unsubscribe page; the URL must lead to the HTTP API",
-                 one.code);
+      problem = format("HTTP status {} without the {} page; the URL must lead to the HTTP API",
+                       one.code, check);
     }
     by_problem[problem].insert(one.address);
   }
@@ -501,7 +500,7 @@ void DiagnoseLink(const StreamSettings& stream, const std::vector<LinkProbe>& pr
     const std::string list = absl::StrJoin(addresses, ", ");
     out->Add(StreamSubject(stream),
              {problem.empty() ? Verdict::kOk : Verdict::kFail,
-              "unsubscribe",
+              check,
               problem.empty() ? format("{} works at {}", stream.unsubscribe_url, list)
                               : format("{} fails at {}: {}", stream.unsubscribe_url, list, problem),
               {}},

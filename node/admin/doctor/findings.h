@@ -100,7 +100,7 @@ void DiagnoseCertificate(uint64_t node_id, std::string_view use,
                          const std::optional<ObservedCertificate>& presented, absl::Time now,
                          Diagnosis* out);
 
-// A request for an invalid unsubscribe link, at one address of the link's host.
+// A request for an invalid unsubscribe or tracking link, at one address of the link's host.
 struct LinkProbe {
   std::string address;
   absl::Status status;
@@ -114,8 +114,9 @@ std::vector<smtp::IpAddress> LinkAddresses(const StreamSettings& stream,
                                            const std::vector<MemberFacts>& members,
                                            const ClusterIdentity& identity, smtp::DnsNotes& dns,
                                            Diagnosis* out);
+// `check` is "unsubscribe" or "tracking".
 void DiagnoseLink(const StreamSettings& stream, const std::vector<LinkProbe>& probes,
-                  Diagnosis* out);
+                  Diagnosis* out, const std::string& check = "unsubscribe");
 
 // ---- For the overview
 

@@ -49,6 +49,7 @@ FeedbackServices::FeedbackServices(const Parts& parts)
     : parts_(parts),
       recorder_({parts, [this] { return parts_.health.MayStamp(); },
                  [this](command::Feedback& one) { DescribeFeedback(parts_.history, one); }}),
+      tracking_({parts, parts.suppressions, recorder_}),
       return_domains_({parts, parts.suppressions, recorder_}),
       webhooks_({parts, parts.record_store, parts.history}) {}
 
@@ -61,6 +62,7 @@ std::unique_ptr<grpc::Service> FeedbackServices::MakeService() const {
 }
 
 void FeedbackServices::Stop() {
+  tracking_.Stop();
   webhooks_.Stop();
   recorder_.Stop();
 }

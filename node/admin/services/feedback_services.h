@@ -1,6 +1,6 @@
 // node/admin/services/feedback_services.h
-// FeedbackServices owns the parts that receive bounces and complaints (node/outbound/feedback), and
-// those that pass events on to applications (node/http/webhooks).
+// FeedbackServices owns the parts that receive bounces, complaints, opens and clicks
+// (node/outbound/feedback), and those that pass events on to applications (node/http/webhooks).
 // Threads:  each part documents its own rules.
 // Lifetime: everything in Parts outlives Stop(), which comes after the last session has ended.
 #pragma once
@@ -12,6 +12,7 @@
 #include "node/inbound/api/router.h"
 #include "node/outbound/feedback/feedback_recorder.h"
 #include "node/outbound/feedback/return_domains.h"
+#include "node/outbound/feedback/tracking_recorder.h"
 #include "node/replication/env/node_env.h"
 
 namespace grpc {
@@ -35,11 +36,13 @@ class FeedbackServices {
   void Stop();
 
   FeedbackRecorder& recorder() { return recorder_; }
+  TrackingRecorder& tracking() { return tracking_; }
   ReturnDomains& return_domains() { return return_domains_; }
 
  private:
   const Parts parts_;
   FeedbackRecorder recorder_;
+  TrackingRecorder tracking_;
   ReturnDomains return_domains_;
   WebhookSender webhooks_;
 };

@@ -154,10 +154,12 @@ class HistoryService final : public AdminMethods<admin::History> {
     uint64_t seen = 0;
     while (!call.context->IsCancelled()) {
       seen = history.WaitForMore(seen, absl::ZeroDuration());
-      HOLDFAST_ASSIGN_OR_RETURN(const std::vector<admin::MailEvent> events, feed->Next());
-      for (const admin::MailEvent& event : events) {
+      HOLDFAST_ASSIGN_OR_RETURN(std::vector<admin::MailEvent> events, feed->Next());
+      for (admin::MailEvent& event : events) {
+        event.clear_url();
         const auto& types = request.types();
-        const bool wanted = types.empty() || event.type() == "missing" ||
+        const bool wanted = (types.empty() && !IsTrackingEventType(event.type())) ||
+                            event.type() == "missing" ||
                             std::find(types.begin(), types.end(), event.type()) != types.end();
         if (wanted && !writer.Write(event)) return absl::OkStatus();
       }

@@ -11,6 +11,7 @@
 #include "node/admin/core/admin_views.h"
 #include "node/admin/services/api_key_service.h"
 #include "node/bulk/expansion/user_mailings.h"
+#include "node/bulk/templates/template_store.h"
 #include "node/common/error_detail.h"
 #include "node/http/webhooks/webhook_records.h"
 #include "node/objects/user_checks.h"
@@ -311,7 +312,11 @@ absl::Status UserService::Remove(const AdminCall& call, const admin::UserRemoveR
   edit.remove = true;
   std::vector<RecordEdit> edits = ApiKeyRemovals(*parts_.record_store.Current(), name);
   edits.push_back(std::move(edit));
-  return parts_.record_store.Change(edits, NoteOf(call, name), call.deadline);
+  const std::string id_scope = UserIdScope(*parts_.record_store.Current(), name);
+  HOLDFAST_RETURN_IF_ERROR(parts_.record_store.Change(edits, NoteOf(call, name), call.deadline));
+  // If this fails, the templates only take space: no later user has this scope.
+  DropTemplates(parts_.tables, id_scope, call.deadline).IgnoreError();
+  return absl::OkStatus();
 }
 
 absl::Status UserService::SetStopped(const AdminCall& call, const std::string& text, bool stopped) {

@@ -22,8 +22,11 @@ namespace holdfast::node {
 
 class FeatureLevel;
 
+class TableStore;
+
 struct UserServiceParts : NodeEnv {
   RecordStore& record_store;
+  TableStore& tables;
   const SenderRateLimiter& rates;
   FreshRows fresh;
   std::function<bool()> lacks_port;  // No member has a submission listener.

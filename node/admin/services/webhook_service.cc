@@ -104,6 +104,9 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
         !settings.authority().empty() || settings.connections_max() != 0) {
       HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kWebhookOptions));
     }
+    if (std::any_of(settings.types().begin(), settings.types().end(), IsTrackingEventType)) {
+      HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kTracking));
+    }
     return parts_.record_store.Change({{std::string(kWebhookKind), name, version, false,
                                         webhook.SerializeAsString(), secrets.Encode()}},
                                       note, deadline);

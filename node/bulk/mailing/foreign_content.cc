@@ -86,6 +86,9 @@ std::string ForeignTagsWarning(const admin::MailingContent& content) {
 
 absl::StatusOr<smtp::MessageTemplate> CompileForCluster(const admin::CreateMailingRequest& request,
                                                         const MailingParts& parts) {
+  if (request.content().provider_dialect()) {
+    HOLDFAST_RETURN_IF_ERROR(parts.level.Needs(Feature::kStoredTemplates));
+  }
   HOLDFAST_ASSIGN_OR_RETURN(smtp::MessageTemplate compiled, CompileMailing(request.content()));
   if (compiled.uses_handlebars() && !parts.level.Has(Feature::kHandlebars)) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,

@@ -15,7 +15,7 @@ namespace holdfast::node {
 // A warning that names the first merge tags of other products, such as *|FNAME|*. Empty: none.
 std::string ForeignTagsWarning(const admin::MailingContent& content);
 
-// As CompileMailing(), but refuses Handlebars below feature level 4.
+// As CompileMailing(), but refuses a dialect that the feature level does not have.
 absl::StatusOr<smtp::MessageTemplate> CompileForCluster(const admin::CreateMailingRequest& request,
                                                         const MailingParts& parts);
 

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/bulk/mailing/mailings.h"
+#include "node/bulk/templates/json_variables.h"
 #include "node/common/error_detail.h"
 #include "node/inbound/api/json.h"
 #include "node/lists/mailing_recipients.h"
@@ -35,20 +36,6 @@ std::string MailingSha256(std::string_view bytes) {
   SHA256(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(),
          reinterpret_cast<unsigned char*>(digest.data()));
   return digest;
-}
-
-void WriteJsonVariables(const JsonValue& value, smtp::VariablesWriter& writer) {
-  using Kind = JsonValue::Kind;
-  if (value.kind == Kind::kNull) return writer.Null();
-  if (value.kind == Kind::kBool) return writer.Bool(value.text == "true");
-  if (value.kind == Kind::kNumber) return writer.Number(value.text);
-  if (value.kind == Kind::kString) return writer.Text(value.text);
-  value.kind == Kind::kArray ? writer.BeginList() : writer.BeginObject();
-  for (const JsonValue& item : value.items) {
-    if (value.kind == Kind::kObject) writer.Key(item.name);
-    WriteJsonVariables(item, writer);
-  }
-  writer.End();
 }
 
 absl::StatusOr<JsonValue> ReadJsonObject(std::string_view field, std::string_view text,
@@ -101,9 +88,7 @@ absl::StatusOr<command::MailingRecipient> StoredRecipientOf(const smtp::MessageT
   if (!given.variables().empty()) {
     HOLDFAST_ASSIGN_OR_RETURN(const JsonValue value, ReadJsonObject("variables", given.variables(),
                                                                     kVariablesJsonBytesMax));
-    smtp::VariablesWriter writer;
-    WriteJsonVariables(value, writer);
-    variables = writer.Finish();
+    variables = VariablesOf(value);
   }
   smtp::AddRecipientName(variables, given.name());
   for (const admin::MailingHeader& header : given.headers()) {
@@ -183,6 +168,7 @@ absl::StatusOr<smtp::MessageTemplate> CompileMailing(const admin::MailingContent
   smtp::TemplateOptions options;
   options.allow_raw_html = content.allow_raw_html();
   options.mustache = !content.no_mustache();
+  options.provider_dialect = content.provider_dialect();
   options.placeholders.assign(content.placeholders().begin(), content.placeholders().end());
   options.unsubscribe_placeholders.assign(content.unsubscribe_placeholders().begin(),
                                           content.unsubscribe_placeholders().end());

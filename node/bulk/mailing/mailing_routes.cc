@@ -9,6 +9,7 @@
 #include "base/ascii.h"
 #include "node/bulk/mailing/mailing_input.h"
 #include "node/bulk/mailing/mailings.h"
+#include "node/bulk/templates/template_routes.h"
 #include "node/inbound/api/idempotency.h"
 #include "node/inbound/api/json_field.h"
 #include "node/inbound/api/json_writer.h"
@@ -93,13 +94,22 @@ void ReadMailingRecipients(const JsonField& field, RequestRecipients* recipients
   }
 }
 
-void ReadMailingContent(const JsonField& root, admin::MailingContent* content) {
-  content->set_from(MailingAddressText(root["from"].Required()));
-  content->set_reply_to(MailingAddressText(root["reply_to"]));
-  content->set_subject(root["subject"].Required().Line(smtp::kFieldValueBytesMax));
-  content->set_text(root["text"].Text(smtp::kTemplateBytesMax));
-  content->set_html(root["html"].Text(smtp::kTemplateBytesMax));
-  content->set_allow_raw_html(root["allow_raw_html"].Flag());
+// `stored` is empty unless the request names a template.
+void ReadMailingContent(const JsonField& root, const StoredTemplate& stored,
+                        admin::MailingContent* content) {
+  const auto line = [](const JsonField& field) { return field.Line(smtp::kFieldValueBytesMax); };
+  const auto text = [](const JsonField& field) { return field.Text(smtp::kTemplateBytesMax); };
+  const auto given_or = [&root](std::string_view name, auto read, const std::string& otherwise) {
+    return root[name].present() ? read(root[name]) : otherwise;
+  };
+  if (stored.from().empty()) root["from"].Required();
+  if (stored.subject().empty()) root["subject"].Required();
+  content->set_from(given_or("from", MailingAddressText, stored.from()));
+  content->set_reply_to(given_or("reply_to", MailingAddressText, stored.reply_to()));
+  content->set_subject(given_or("subject", line, stored.subject()));
+  content->set_text(given_or("text", text, stored.text()));
+  content->set_html(given_or("html", text, stored.html()));
+  content->set_allow_raw_html(root["allow_raw_html"].Flag(stored.allow_raw_html()));
   for (const JsonField& field : root["headers"].Members(smtp::kDraftFieldsMax)) {
     admin::MailingHeader& header = *content->add_headers();
     header.set_name(field.value()->name);
@@ -140,21 +150,28 @@ std::optional<ApiProblem> ReadMailingBody(const ApiRequest& request,
 }
 
 ApiResponse PostMailing(Mailings& mailings, const IdempotencyKeys& keys,
-                        const ApiRequest& request) {
+                        const TemplateStore& templates, const ApiRequest& request) {
   std::optional<IdempotencyClaim> claim;
   if (auto problem = keys.ReadClaim(request, &claim)) return *std::move(problem);
   admin::CreateMailingRequest create;
   // The key determines the mailing's id, so it needs no row of its own.
   if (claim) create.set_idempotency_key(Base64(claim->key));
-  const auto read = [&create](const JsonField& root) {
-    root.AllowOnly({"name",         "stream",         "from",       "reply_to",
-                    "subject",      "text",           "html",       "headers",
-                    "attachments",  "allow_raw_html", "recipients", "draft",
-                    "skip_invalid", "dry_run",        "start_at",   "not_after",
-                    "tags",         "metadata",       "summary",    "largest_domain_recipients"});
+  std::optional<ApiProblem> no_template;
+  const auto read = [&](const JsonField& root) {
+    std::optional<StoredTemplate> stored;
+    no_template = ReadTemplateMember(*root.value(), templates.LookupFor(request.user()), &stored);
+    if (no_template) return;
+    root.AllowOnly({"name",         "stream",         "from",        "reply_to",
+                    "subject",      "text",           "html",        "headers",
+                    "attachments",  "allow_raw_html", "recipients",  "draft",
+                    "skip_invalid", "dry_run",        "start_at",    "not_after",
+                    "tags",         "metadata",       "summary",     "largest_domain_recipients",
+                    "template",     "track_opens",    "track_clicks"});
     create.set_name(root["name"].Line(kMailingLabelBytesMax));
     create.set_stream(root["stream"].Line(kMailingLabelBytesMax));
-    ReadMailingContent(root, create.mutable_content());
+    ReadMailingContent(root, stored.value_or(StoredTemplate()), create.mutable_content());
+    create.set_track_opens(root["track_opens"].Flag());
+    create.set_track_clicks(root["track_clicks"].Flag());
     ReadMailingRecipients(root["recipients"], create.mutable_recipients());
     ReadMailingSchedule(root, &create);
     create.set_draft(root["draft"].Flag());
@@ -170,6 +187,7 @@ ApiResponse PostMailing(Mailings& mailings, const IdempotencyKeys& keys,
         static_cast<uint32_t>(largest.Integer(0, std::numeric_limits<int32_t>::max()).value_or(0)));
   };
   if (auto problem = ReadMailingBody(request, read)) return *std::move(problem);
+  if (no_template) return *std::move(no_template);
   admin::MailingResponse response;
   const absl::Status status = mailings.Create(MailingCallerOf(request), create, &response);
   const int stored_code = create.draft() ? 201 : 202;
@@ -273,7 +291,8 @@ ApiResponse GetMailingFailures(Mailings& mailings, const ApiRequest& request) {
 
 }  // namespace
 
-void AddMailingRoutes(Mailings& mailings, const IdempotencyKeys& keys, ApiRouter& router) {
+void AddMailingRoutes(Mailings& mailings, const IdempotencyKeys& keys,
+                      const TemplateStore& templates, ApiRouter& router) {
   using Change = admin::ChangeMailingRequest;
   const auto add = [&](const char* method, const char* path, bool has_recipients, auto handler) {
     ApiRoute route{.method = method, .path = path, .queues_mail = has_recipients};
@@ -286,8 +305,9 @@ void AddMailingRoutes(Mailings& mailings, const IdempotencyKeys& keys, ApiRouter
       return PostMailingChange(all, action, one);
     };
   };
-  add("POST", "/v1/mailings", true,
-      [&keys](Mailings& all, const ApiRequest& one) { return PostMailing(all, keys, one); });
+  add("POST", "/v1/mailings", true, [&keys, &templates](Mailings& all, const ApiRequest& one) {
+    return PostMailing(all, keys, templates, one);
+  });
   add("PUT", "/v1/mailings/{id}/batches/{n}", true, PutMailingBatch);
   add("POST", "/v1/mailings/{id}/start", false, PostMailingStart);
   add("POST", "/v1/mailings/{id}/pause", false, change(Change::PAUSE));

@@ -9,7 +9,9 @@ namespace holdfast::node {
 class ApiRouter;
 class IdempotencyKeys;
 class Mailings;
+class TemplateStore;
 
-void AddMailingRoutes(Mailings& mailings, const IdempotencyKeys& keys, ApiRouter& router);
+void AddMailingRoutes(Mailings& mailings, const IdempotencyKeys& keys,
+                      const TemplateStore& templates, ApiRouter& router);
 
 }  // namespace holdfast::node

@@ -22,6 +22,29 @@ constexpr absl::Duration kMailingCopyMax = absl::Seconds(5);
 
 }  // namespace
 
+absl::StatusOr<size_t> CountDrafts(const MailingParts& parts, std::string_view user) {
+  constexpr size_t kPageRows = 200;
+  const MailingRows rows(parts);
+  size_t drafts = 0;
+  for (uint32_t number = 1; number <= parts.queue_groups; ++number) {
+    const queue::TablesReader& group = rows.Of(GroupId(number));
+    std::string cursor;
+    do {
+      for (const queue::QueueId& id :
+           queue::ListDueMailings(group, parts.clock.Now(), kPageRows, &cursor)) {
+        if (queue::HomeGroup(id, parts.queue_groups) != GroupId(number)) continue;
+        // A mailing may be removed between the reads.
+        const auto state = queue::ReadMailingState(group, id);
+        if (!state.ok() || state->phase() != command::MailingState::DRAFT) continue;
+        const auto row = queue::ReadMailing(group, id);
+        if (row.ok() && row->definition().envelope().auth_user() == user) ++drafts;
+      }
+    } while (!cursor.empty());
+    HOLDFAST_RETURN_IF_ERROR(group.status());
+  }
+  return drafts;
+}
+
 absl::StatusOr<queue::QueueId> ParseMailingId(const std::string& text) {
   const std::optional<queue::QueueId> id = queue::QueueId::ParseTyped(text);
   if (!id) return absl::NotFoundError("there is no such mailing: an id has 16 letters and digits");

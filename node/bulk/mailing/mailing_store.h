@@ -27,6 +27,8 @@ class MailingRows : public QueueReaders {
       : QueueReaders(parts.groups, parts.queue_groups) {}
 };
 
+// Reads only the index of active mailings, so the cost does not grow with the finished ones.
+absl::StatusOr<size_t> CountDrafts(const MailingParts& parts, std::string_view user);
 // kNotFound if `text` cannot be the id of a mailing.
 absl::StatusOr<queue::QueueId> ParseMailingId(const std::string& text);
 void AddLateGroups(const std::vector<LateGroup>& late,

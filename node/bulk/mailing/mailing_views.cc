@@ -165,6 +165,11 @@ admin::Mailing MailingSummary(const queue::MailingStatus& status, absl::Time now
   counts.set_complaints(ShownCount(status.stats.complaints()));
   counts.set_unsubscribes(ShownCount(status.stats.unsubscribes()));
   counts.set_in_doubt(ShownCount(status.stats.in_doubt()));
+  counts.set_opens(ShownCount(status.stats.opens()));
+  counts.set_clicks(ShownCount(status.stats.clicks()));
+  const command::Envelope& envelope = definition.envelope();
+  mailing.set_tracks_opens(envelope.track_opens());
+  mailing.set_tracks_clicks(envelope.track_clicks() || envelope.track_text_clicks());
   return mailing;
 }
 

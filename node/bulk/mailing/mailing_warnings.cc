@@ -102,11 +102,26 @@ std::string MailingWarnings::OfUnsubscribing(const smtp::MessageTemplate& compil
       stream.name);
 }
 
+std::string MailingWarnings::OfTracking(const admin::CreateMailingRequest& request,
+                                        const StreamSettings& stream) {
+  if (!request.track_opens() && !request.track_clicks() && !request.track_text_clicks()) return "";
+  if (!stream.allow_tracking) {
+    return format("opens and clicks are not tracked, because the stream {} lacks allow_tracking",
+                  stream.name);
+  }
+  if (!request.content().html().empty() || request.track_text_clicks()) return "";
+  return "opens and clicks are not tracked, because the mail has no HTML part";
+}
+
 std::string MailingWarnings::OfDeadLink(const smtp::MessageTemplate& compiled,
-                                        const StreamSettings& stream) const {
+                                        const StreamSettings& stream,
+                                        const admin::CreateMailingRequest& request) const {
   const bool has_own =
       compiled.HasField("List-Unsubscribe") && compiled.HasField("List-Unsubscribe-Post");
-  const bool has_link = compiled.uses_unsubscribe_url() || (stream.bulk && !has_own);
+  const bool is_redirected =
+      stream.allow_tracking && (request.track_clicks() || request.track_text_clicks());
+  const bool has_link =
+      is_redirected || compiled.uses_unsubscribe_url() || (stream.bulk && !has_own);
   if (stream.unsubscribe_url.empty() || !has_link || !parts_.no_member_has_api()) return "";
   return DeadLinkText(stream.name);
 }

@@ -26,7 +26,10 @@ class MailingWarnings {
   // These return an empty string if there is nothing to warn of.
   static std::string OfUnsubscribing(const smtp::MessageTemplate& compiled,
                                      const StreamSettings& stream);
-  std::string OfDeadLink(const smtp::MessageTemplate& compiled, const StreamSettings& stream) const;
+  static std::string OfTracking(const admin::CreateMailingRequest& request,
+                                const StreamSettings& stream);
+  std::string OfDeadLink(const smtp::MessageTemplate& compiled, const StreamSettings& stream,
+                         const admin::CreateMailingRequest& request) const;
   // `expected`: the most recipients at one domain, if `recipients` are only a part of the list.
   std::string OfWarmUp(const StreamSettings& stream, const StoredRecipients& recipients,
                        uint64_t expected, const MailingTimes& times) const;

@@ -55,30 +55,6 @@ absl::Status ReusedMailingKey() {
       "the idempotency key was used for another request; use a new key for each mailing");
 }
 
-// Reads only the index of active mailings, so the cost does not grow with the finished ones.
-absl::StatusOr<size_t> CountDrafts(const MailingParts& parts, std::string_view user) {
-  constexpr size_t kPageRows = 200;
-  const MailingRows rows(parts);
-  size_t drafts = 0;
-  for (uint32_t number = 1; number <= parts.queue_groups; ++number) {
-    const queue::TablesReader& group = rows.Of(GroupId(number));
-    std::string cursor;
-    do {
-      for (const QueueId& id :
-           queue::ListDueMailings(group, parts.clock.Now(), kPageRows, &cursor)) {
-        if (queue::HomeGroup(id, parts.queue_groups) != GroupId(number)) continue;
-        // A mailing may be removed between the reads.
-        const auto state = queue::ReadMailingState(group, id);
-        if (!state.ok() || state->phase() != command::MailingState::DRAFT) continue;
-        const auto row = queue::ReadMailing(group, id);
-        if (row.ok() && row->definition().envelope().auth_user() == user) ++drafts;
-      }
-    } while (!cursor.empty());
-    HOLDFAST_RETURN_IF_ERROR(group.status());
-  }
-  return drafts;
-}
-
 // One call that changes a mailing.
 class MailingWrite {
  public:
@@ -336,6 +312,11 @@ void MailingWrite::Define(const admin::CreateMailingRequest& request,
   envelope.set_bulk(owner_.stream.bulk);
   *envelope.mutable_tags() = request.tags();
   envelope.set_metadata(request.metadata());
+  if (owner_.stream.allow_tracking) {
+    envelope.set_track_opens(request.track_opens());
+    envelope.set_track_clicks(request.track_clicks());
+    envelope.set_track_text_clicks(request.track_text_clicks());
+  }
   if (request.joins_campaign() && !request.name().empty() &&
       parts_.level.Has(Feature::kCampaignParts)) {
     envelope.set_campaign(request.name());
@@ -353,7 +334,7 @@ absl::Status MailingWrite::Warn(const admin::CreateMailingRequest& request,
     HOLDFAST_RETURN_IF_ERROR(
         warnings.FindSuppressed(owner_.user, owner_.stream, recipients, &response_));
   }
-  const std::string dead_link = warnings.OfDeadLink(compiled, owner_.stream);
+  const std::string dead_link = warnings.OfDeadLink(compiled, owner_.stream, request);
   if (!dead_link.empty() && !request.allow_dead_link()) {
     return WithOverride(absl::FailedPreconditionError(dead_link), "allow_dead_link",
                         ", or send anyway with --allow-dead-link");
@@ -365,6 +346,7 @@ absl::Status MailingWrite::Warn(const admin::CreateMailingRequest& request,
   for (const std::string& text :
        {dead_link, ForeignTagsWarning(request.content()),
         MailingWarnings::OfUnsubscribing(compiled, owner_.stream),
+        MailingWarnings::OfTracking(request, owner_.stream),
         warnings.OfWarmUp(owner_.stream, recipients, request.expected_recipients(), times)}) {
     if (!text.empty()) AddWarning(absl::FailedPreconditionError(text), &response_);
   }

@@ -214,8 +214,9 @@ boost::asio::awaitable<bool> ApiConnection::Respond(Exchange* exchange) {
   std::string().swap(exchange->request.body);  // An assignment would keep the buffer.
   exchange->memory.clear();
   const HttpRequestParser& parser = exchange->parser;
-  const bool keep_alive =
-      parser.done() && !parser.problem() && parser.head().keep_alive && !stopping_ && !over_limit_;
+  const bool closes = exchange->route != nullptr && exchange->route->closes_connection;
+  const bool keep_alive = parser.done() && !parser.problem() && parser.head().keep_alive &&
+                          !closes && !stopping_ && !over_limit_;
   ApiResponse response = WithProblemFormatted(*std::move(exchange->response), exchange->route);
   parts_.service.CountResponse(response.status);
   const bool as_http_1_0 =

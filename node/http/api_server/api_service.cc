@@ -8,7 +8,9 @@
 
 #include "base/awaited.h"
 #include "base/text.h"
+#include "node/bulk/templates/template_store.h"
 #include "node/http/api_server/message_request.h"
+#include "node/http/api_server/message_tracking.h"
 #include "node/inbound/api/api_keys.h"
 #include "node/inbound/api/json_writer.h"
 #include "node/inbound/streams/streams.h"
@@ -129,7 +131,8 @@ ApiResponse ApiService::GetOpenApi() {
 ApiResponse ApiService::PostMessage(const ApiRequest& request) {
   ApiMessage message;
   std::optional<ApiProblem> problem = keys_.ReadClaim(request, &message.idempotency);
-  if (!problem) problem = ReadMessageRequest(request, &message);
+  if (!problem)
+    problem = ReadMessageRequest(request, &message, parts_.templates.LookupFor(request.user()));
   if (problem) return *std::move(problem);
   const absl::Status stream = ChooseStream(parts_.policy.Current()->settings(),
                                            {.stream = message.stream, .is_operator = true})
@@ -148,6 +151,7 @@ ApiResponse ApiService::PostMessage(const ApiRequest& request) {
 }
 
 SubmitResult ApiService::Submit(const smtp::ClientFacts& client, ApiMessage message) {
+  if (message.draft) AddTracking(parts_, parts_.suppression, parts_.path, client, message);
   const Clock& clock = parts_.clock;
   const smtp::SessionOptions options = parts_.session_options();
   const auto submission = std::make_shared<LocalSubmission>(

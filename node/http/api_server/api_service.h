@@ -37,12 +37,16 @@ class SessionObserver;
 namespace holdfast::node {
 
 class SubmitPath;
+class SuppressionFrontend;
+class TemplateStore;
 
 class ApiService final : public HttpService, private MessageSubmitter {
  public:
   struct Parts : NodeEnv {
     AuthThrottle& throttle;
     IdempotencyKeys::Parts keys;
+    const TemplateStore& templates;
+    SuppressionFrontend& suppression;  // For the keys of tracking URLs.
     // What the SMTP sessions use.
     SubmitPath& path;
     smtp::AdmissionPolicy& admission;

@@ -72,6 +72,7 @@ class HttpRequestParser::Impl final : public boost::beast::http::basic_parser</*
   void on_request_impl(boost::beast::http::verb, Text method, Text target, int version,
                        Error&) override {
     head.wants_body = method != "HEAD";
+    request_.is_head = !head.wants_body;
     request_.method = head.wants_body ? std::string(method) : "GET";
     target_ = std::string(target);
     head.is_http_1_0 = version < 11;

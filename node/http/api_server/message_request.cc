@@ -7,12 +7,15 @@
 #include <vector>
 
 #include "base/text.h"
+#include "node/bulk/templates/json_variables.h"
+#include "node/bulk/templates/template_routes.h"
 #include "node/inbound/api/form.h"
 #include "node/inbound/api/json.h"
 #include "node/inbound/api/json_field.h"
 #include "node/inbound/api/json_writer.h"
 #include "node/inbound/api/router.h"
 #include "smtp/compose/draft.h"
+#include "smtp/compose/draft_expansion.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/written_address.h"
 
@@ -88,9 +91,9 @@ smtp::Attachment ReadAttachment(const JsonField& field) {
   return attachment;
 }
 
-smtp::Draft ReadDraft(const JsonField& root) {
+smtp::Draft ReadDraft(const JsonField& root, bool needs_from) {
   smtp::Draft draft;
-  draft.from = ReadNamedAddress(root["from"].Required());
+  draft.from = ReadNamedAddress(needs_from ? root["from"].Required() : root["from"]);
   draft.to = ReadNamedAddresses(root["to"]);
   draft.cc = ReadNamedAddresses(root["cc"]);
   draft.reply_to = ReadNamedAddresses(root["reply_to"]);
@@ -126,20 +129,42 @@ void ReadMessageOptions(const JsonField& root, absl::Time now, ApiMessage* messa
   }
 }
 
-std::optional<ApiProblem> ReadJsonMessage(const ApiRequest& request, ApiMessage* message) {
+absl::Status ApplyTemplate(const StoredTemplate& stored, const JsonField& variables,
+                           smtp::Draft& draft) {
+  HOLDFAST_RETURN_IF_ERROR(FillDraft(stored, draft));
+  smtp::TemplateOptions options;
+  options.allow_raw_html = stored.allow_raw_html();
+  return smtp::ExpandDraft(draft, options,
+                           variables.present() ? VariablesOf(*variables.value()) : "");
+}
+
+std::optional<ApiProblem> ReadJsonMessage(const ApiRequest& request, const TemplateLookup& lookup,
+                                          ApiMessage* message) {
   if (!request.query.empty()) {
     return InvalidField(request.query.front().name, "is not allowed with a JSON body");
   }
   JsonValue document;
   if (std::optional<ApiProblem> problem = ParseJson(request.body, &document)) return problem;
   if (document.kind != JsonValue::Kind::kObject) return InvalidField("", "must be an object");
+  std::optional<StoredTemplate> stored;
+  if (auto problem = ReadTemplateMember(document, lookup, &stored)) return problem;
   std::vector<FieldError> errors;
   const JsonField root(document, &errors);
-  root.AllowOnly({"from", "to", "cc", "bcc", "reply_to", "subject", "text", "html", "headers",
-                  "attachments", "envelope_from", "stream", "campaign", "tags", "metadata",
-                  "send_at"});
-  const smtp::Draft draft = ReadDraft(root);
-  const std::vector<smtp::NamedAddress> bcc = ReadNamedAddresses(root["bcc"]);
+  root.AllowOnly({"from",          "to",       "cc",        "bcc",         "reply_to",
+                  "subject",       "text",     "html",      "headers",     "attachments",
+                  "envelope_from", "stream",   "campaign",  "tags",        "metadata",
+                  "send_at",       "template", "variables", "track_opens", "track_clicks"});
+  smtp::Draft draft = ReadDraft(root, /*needs_from=*/!stored || stored->from().empty());
+  const JsonField variables = root["variables"];
+  if (variables.present() && !(stored && variables.Is(JsonValue::Kind::kObject))) {
+    variables.Fail("must be an object, and needs a stored template");
+  }
+  if (stored && errors.empty()) {
+    const absl::Status applied = ApplyTemplate(*stored, variables, draft);
+    if (!applied.ok()) return ProblemAtMember(applied);
+  }
+  message->tracking = {root["track_opens"].Flag(), root["track_clicks"].Flag()};
+  std::vector<smtp::NamedAddress> bcc = ReadNamedAddresses(root["bcc"]);
   for (const std::vector<smtp::NamedAddress>* list : {&draft.to, &draft.cc, &bcc}) {
     for (const smtp::NamedAddress& one : *list) message->recipients.push_back(one.address);
   }
@@ -155,14 +180,9 @@ std::optional<ApiProblem> ReadJsonMessage(const ApiRequest& request, ApiMessage*
   if (!errors.empty()) return InvalidRequest(std::move(errors));
   document = JsonValue();
   absl::StatusOr<std::string> content = smtp::Compose(draft, smtp::MessageStamp());
-  if (!content.ok()) {
-    const std::string_view text = Message(content.status());
-    const std::string pointer = smtp::DraftErrorPointer(content.status());
-    const size_t colon = pointer.empty() ? std::string_view::npos : text.find(": ");
-    return InvalidField(
-        pointer, std::string(colon == std::string_view::npos ? text : text.substr(colon + 2)));
-  }
+  if (!content.ok()) return ProblemAtMember(content.status());
   message->content = *std::move(content);
+  if (message->tracking.any()) message->draft = std::move(draft);
   return std::nullopt;
 }
 
@@ -212,9 +232,10 @@ std::optional<ApiProblem> ReadMimeMessage(const ApiRequest& request, ApiMessage*
 
 }  // namespace
 
-std::optional<ApiProblem> ReadMessageRequest(const ApiRequest& request, ApiMessage* message) {
+std::optional<ApiProblem> ReadMessageRequest(const ApiRequest& request, ApiMessage* message,
+                                             const TemplateLookup& lookup) {
   const std::string type = request.MediaType();
-  if (type == "application/json") return ReadJsonMessage(request, message);
+  if (type == "application/json") return ReadJsonMessage(request, lookup, message);
   if (type == "message/rfc822") return ReadMimeMessage(request, message);
   return ApiProblem{415, "unsupported_media_type",
                     "Content-Type must be application/json, or message/rfc822 for a finished "

@@ -146,6 +146,23 @@ TEST(MailgunTest, ASingleMessageCannotHaveTheUnsubscribePlaceholderInItsHeader) 
   EXPECT_NE(Message(message.status()).find("only in a mailing"), std::string_view::npos);
 }
 
+TEST(MailgunTest, TheSpecificTrackingOptionWinsUnlessAllTrackingIsOff) {
+  const std::pair<std::string_view, std::string_view> cases[] = {
+      {"o:tag=a", "000"},
+      {"o:tracking=True", "111"},
+      {"o:tracking=htmlonly", "110"},
+      {"o:tracking=yes&o:tracking-clicks=no", "100"},
+      {"o:tracking=no&o:tracking-opens=yes", "000"},
+      {"o:tracking-clicks=htmlonly&o:tracking-pixel-location-top=yes", "010"},
+      {"o:tracking-opens=maybe", "000"},
+      {"h:X-Mailgun-Track-Opens=yes", "100"}};
+  for (const auto& [options, expected] : cases) {
+    const smtp::Tracking read = ReadForm(format("to=a@p.example&{}", options)).value().tracking;
+    EXPECT_EQ(format("{:d}{:d}{:d}", read.opens, read.clicks, read.text_clicks), expected)
+        << options;
+  }
+}
+
 ApiMessage SendGridMessageWith(std::string_view members) {
   constexpr std::string_view kCommon = R"(
       "personalizations": [{"to": [{"email": "a@p.example"}], "substitutions": {"-n-": "7"}}],

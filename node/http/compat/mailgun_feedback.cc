@@ -101,6 +101,16 @@ std::optional<ApiProblem> ReadEventQuery(const ApiFields& parameters, EventQuery
     }
   }
   if (end < query->since) return InvalidField("end", "must not be before begin");
+  // Opens and clicks are returned only to a query that names them.
+  std::vector<std::string>& types = query->filter.types;
+  types = {"accepted", "delivered",  "deferred",   "bounced",
+           "expired",  "suppressed", "complained", "unsubscribed"};
+  for (const ApiField& filter : filters) {
+    for (const char* type : {"opened", "clicked"}) {
+      const bool is_named = smtp::ToLowerAscii(filter.value).find(type) != std::string::npos;
+      if (filter.name == "event" && is_named) types.emplace_back(type);
+    }
+  }
   query->filter.accept = [filters, end](const admin::MailEvent& event) {
     const absl::Time time =
         absl::FromUnixSeconds(event.time().seconds()) + absl::Nanoseconds(event.time().nanos());

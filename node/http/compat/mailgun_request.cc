@@ -10,6 +10,7 @@
 
 #include "base/ascii.h"
 #include "base/utf8.h"
+#include "node/http/compat/mailgun_templates.h"
 #include "node/inbound/api/json.h"
 #include "smtp/compose/field_values.h"
 #include "smtp/compose/message_template.h"
@@ -82,9 +83,39 @@ std::optional<std::string> ValueFor(std::string_view placeholder, const smtp::Na
   return TextOfJson(*found->second);
 }
 
+// The options o:tracking, o:tracking-opens and o:tracking-clicks, or their header fields.
+class MailgunTracking {
+ public:
+  // Ignores other names. A value that is not known does not ask for tracking.
+  void Note(std::string_view name, std::string_view value) {
+    const std::string lower = smtp::ToLowerAscii(name);
+    for (const std::string_view prefix : {"o:tracking", "h:x-mailgun-track"}) {
+      if (lower.starts_with(prefix)) values_[lower.substr(prefix.size())] = Trimmed(value);
+    }
+  }
+
+  smtp::Tracking Result() const {
+    if (values_.contains("") && !IsOn("")) return {};
+    return {IsOn("-opens"), IsOn("-clicks"), ParseMailgunFlag(ValueOf("-clicks")) == true};
+  }
+
+ private:
+  std::string ValueOf(const std::string& option) const {
+    auto found = values_.find(option);
+    if (found == values_.end()) found = values_.find("");
+    return found == values_.end() ? "" : found->second;
+  }
+  bool IsOn(const std::string& option) const {
+    const std::string value = ValueOf(option);
+    return ParseMailgunFlag(value) == true || smtp::EqualsIgnoreCase(value, "htmlonly");
+  }
+
+  std::map<std::string, std::string> values_;  // By the name without its prefix.
+};
+
 class MailgunFormReader {
  public:
-  explicit MailgunFormReader(bool mime) : mime_(mime) {}
+  MailgunFormReader(bool mime, const TemplateLookup& lookup) : mime_(mime), lookup_(lookup) {}
 
   absl::Status Add(const ApiField& field) {
     const std::string_view name = WithoutIndex(field.name);
@@ -93,6 +124,11 @@ class MailgunFormReader {
         (!is_file && !IsUtf8(field.value))) {
       return BadParameter(field.name, "the field is not UTF-8");
     }
+    tracking_.Note(name, field.value);
+    if (name == "template" || name.starts_with("t:")) return AddTemplateField(name, field.value);
+    if (smtp::EqualsIgnoreCase(name, "h:X-Mailgun-Template-Variables")) {
+      return AddTemplateField("t:variables", field.value);
+    }
     if (name == "to") return AddAddresses(name, field.value, all_.to);
     if (name == "cc") return AddAddresses(name, field.value, all_.cc);
     if (name == "bcc") return AddAddresses(name, field.value, all_.bcc);
@@ -100,9 +136,6 @@ class MailgunFormReader {
     if (name.starts_with("h:")) return AddHeader(name.substr(2), field.value);
     if (name == "X-Mailgun-Variables") return AddHeader(name, field.value);
     if (name.starts_with("v:")) return AddVariable(field.name.substr(2), field.value);
-    if (name == "template" || name.starts_with("t:")) {
-      return BadParameter(name, "stored templates are not supported; send text or html");
-    }
     if (!mime_) return AddContent(name, field);
     // The Ruby and Python clients repeat these fields of the finished message.
     if (name == "from" || name == "subject") return absl::OkStatus();
@@ -112,9 +145,11 @@ class MailgunFormReader {
 
   absl::StatusOr<ProviderMail> Finish() {
     if (all_.to.empty()) return BadParameter("to", "the parameter is missing");
+    if (!template_name_.empty()) HOLDFAST_RETURN_IF_ERROR(UseTemplate());
     if (mime_ ? !mail_.mime : mail_.draft.from.address.empty()) {
       return BadParameter(mime_ ? "message" : "from", "the parameter is missing");
     }
+    mail_.tracking = tracking_.Result();
     mail_.metadata_has_placeholders = true;
     mail_.unsubscribe_placeholders = {"%unsubscribe_url%", "%tag_unsubscribe_url%"};
     const size_t copies = (all_.cc.size() + all_.bcc.size()) * (variables_ ? all_.to.size() : 1);
@@ -177,6 +212,34 @@ class MailgunFormReader {
     return absl::OkStatus();
   }
 
+  absl::Status AddTemplateField(std::string_view name, const std::string& value) {
+    if (mime_) return BadParameter(name, "a finished message cannot use a stored template");
+    if (name == "template") {
+      template_name_ = value;
+    } else if (name == "t:version") {
+      template_version_ = value;
+    } else if (name == "t:variables") {
+      if (value.empty()) return absl::OkStatus();
+      HOLDFAST_ASSIGN_OR_RETURN(template_variables_, ReadObjectField(name, value));
+    } else if (name != "t:text") {
+      return BadParameter(name, "this parameter is not supported; remove it");
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status UseTemplate() {
+    HOLDFAST_ASSIGN_OR_RETURN(const StoredTemplate stored, lookup_(template_name_));
+    if (!template_version_.empty()) {
+      HOLDFAST_RETURN_IF_ERROR(CheckVersionTag("t:version", stored, template_version_));
+    }
+    if (template_variables_) {
+      mail_.variables = std::move(template_variables_->items);
+    } else {
+      for (auto& member : user_variables_) mail_.variables.push_back(std::move(member.second));
+    }
+    return mail_.UseTemplate(stored);
+  }
+
   // Removes Bcc and the options from the header section, and leaves all other bytes.
   absl::Status AddMime(std::string_view mime) {
     const size_t end = std::min(mime.find("\n\r\n"), mime.find("\n\n"));
@@ -199,6 +262,10 @@ class MailgunFormReader {
 
   absl::Status AddOptionField(std::string_view name, std::string_view value) {
     HOLDFAST_RETURN_IF_ERROR(ReadProviderField(name, value, &mail_));
+    if (smtp::EqualsIgnoreCase(name, "X-Mailgun-Variables")) {
+      const JsonValue object = ReadObjectField(name, value).value_or(JsonValue());
+      for (const JsonValue& member : object.items) user_variables_[member.name] = member;
+    }
     return CheckVariableCount();
   }
 
@@ -229,6 +296,7 @@ class MailgunFormReader {
 
   absl::Status AddVariable(const std::string& name, const std::string& value) {
     mail_.metadata[name] = value;
+    user_variables_[name] = {JsonValue::Kind::kString, name, value, {}};
     return CheckVariableCount();
   }
 
@@ -246,6 +314,7 @@ class MailgunFormReader {
     for (const smtp::DraftField& field : draft.headers) FindPlaceholders(field.value, used);
     for (const smtp::DraftField& field : all_.headers) FindPlaceholders(field.value, used);
     for (const auto& member : mail_.metadata) FindPlaceholders(member.second, used);
+    for (const JsonValue& one : mail_.variables) FindPlaceholders(TextOfJson(one), used);
     if (used.size() <= smtp::kPlaceholdersMax) return used;
     return BadParameter("recipient-variables",
                         format("the message uses more than {}", smtp::kPlaceholdersMax));
@@ -268,10 +337,11 @@ class MailgunFormReader {
       const std::string key = RecipientVariablesKey(to.address);
       if (!seen.insert(key).second) continue;
       std::map<std::string_view, const JsonValue*> values;
+      Personalization& version = mail_.personalizations.emplace_back();
       if (const auto own = by_address.find(key); own != by_address.end()) {
         for (const JsonValue& value : own->second->items) values[value.name] = &value;
+        if (mail_.stored) version.variables.emplace_back(*own->second).name = "recipient";
       }
-      Personalization& version = mail_.personalizations.emplace_back();
       version.to = {to};
       version.cc = all_.cc;
       version.bcc = all_.bcc;
@@ -285,15 +355,23 @@ class MailgunFormReader {
   }
 
   const bool mime_;
+  const TemplateLookup& lookup_;
   ProviderMail mail_;
+  MailgunTracking tracking_;
+  std::string template_name_;
+  std::string template_version_;
+  std::optional<JsonValue> template_variables_;
+  // A template gets these if the request has no t:variables.
+  std::map<std::string, JsonValue> user_variables_;
   Personalization all_;
   std::optional<JsonValue> variables_;
 };
 
 }  // namespace
 
-absl::StatusOr<ProviderMail> ReadMailgunForm(const ApiFields& form, bool mime) {
-  MailgunFormReader reader(mime);
+absl::StatusOr<ProviderMail> ReadMailgunForm(const ApiFields& form, bool mime,
+                                             const TemplateLookup& lookup) {
+  MailgunFormReader reader(mime, lookup);
   for (const ApiField& field : form) HOLDFAST_RETURN_IF_ERROR(reader.Add(field));
   return reader.Finish();
 }

@@ -1,7 +1,7 @@
 // node/http/compat/mailgun_request.h
 // Reads the form of Mailgun's send calls.
-// Threads: pure functions.
-// Errors:  kInvalidArgument, with a message that begins with the form field.
+// Threads: pure functions, apart from the lookup.
+// Errors:  kInvalidArgument, with a message that begins with the form field; those of the lookup.
 // Limits:  kProviderRecipientsMax recipients.
 #pragma once
 
@@ -12,6 +12,7 @@
 namespace holdfast::node {
 
 // `mime`: the call is messages.mime.
-absl::StatusOr<ProviderMail> ReadMailgunForm(const ApiFields& form, bool mime);
+absl::StatusOr<ProviderMail> ReadMailgunForm(const ApiFields& form, bool mime,
+                                             const TemplateLookup& lookup = UnknownTemplate);
 
 }  // namespace holdfast::node

@@ -6,7 +6,10 @@
 
 #include "base/ascii.h"
 #include "node/bulk/mailing/mailing_input.h"
+#include "node/bulk/templates/json_variables.h"
+#include "node/inbound/api/json_writer.h"
 #include "node/inbound/api/router.h"
+#include "smtp/compose/draft_expansion.h"
 #include "smtp/compose/field_values.h"
 #include "smtp/compose/header_writer.h"
 #include "smtp/compose/message_template.h"
@@ -26,7 +29,7 @@ constexpr std::string_view kFooterLink = "<%unsubscribe_url%>";
 class Substituter {
  public:
   absl::Status Use(const TextByName& substitutions) {
-    placeholders_.clear();
+    std::vector<std::string> names;
     smtp::VariablesWriter writer;
     for (const auto& [placeholder, value] : substitutions) {
       if (placeholder.size() > smtp::kPlaceholderBytesMax) {
@@ -34,9 +37,10 @@ class Substituter {
                           "substitutions: a name is longer than {} bytes",
                           smtp::kPlaceholderBytesMax);
       }
-      placeholders_.push_back(placeholder);
+      names.push_back(placeholder);
       writer.Key(placeholder).Text(value);
     }
+    placeholders_ = smtp::Placeholders(names, {});
     members_ = writer.Finish();
     return absl::OkStatus();
   }
@@ -47,9 +51,8 @@ class Substituter {
                         "{}: the request expands to more than {} MiB; send fewer recipients", field,
                         kSubstitutedBytesMax >> 20);
     }
-    if (!placeholders_.empty()) {
-      const absl::StatusOr<smtp::Program> program =
-          smtp::CompilePlaceholders(*text, placeholders_, {});
+    if (!members_.empty()) {
+      const absl::StatusOr<smtp::Program> program = smtp::CompilePlaceholders(*text, placeholders_);
       if (!program.ok()) return Annotate(program.status(), field);
       text->clear();
       smtp::Evaluator evaluator({{smtp::ValueKind::kObject, members_}});
@@ -59,8 +62,13 @@ class Substituter {
     return absl::OkStatus();
   }
 
+  absl::Status ApplyToStrings(std::string_view field, JsonValue& value) {
+    for (JsonValue& item : value.items) HOLDFAST_RETURN_IF_ERROR(ApplyToStrings(field, item));
+    return value.kind == JsonValue::Kind::kString ? Apply(field, &value.text) : absl::OkStatus();
+  }
+
  private:
-  std::vector<std::string> placeholders_;
+  smtp::Placeholders placeholders_{{}, {}};
   std::string members_;
   size_t bytes_left_ = kSubstitutedBytesMax;
 };
@@ -98,6 +106,23 @@ absl::StatusOr<std::string> MetadataOf(const ProviderMail& mail, const Personali
                     kMailingMetadataBytesMax >> 10);
 }
 
+// For a stored template: one object with the variables, and with the values of the placeholders.
+absl::StatusOr<JsonValue> TemplateVariables(const ProviderMail& mail,
+                                            const Personalization& version,
+                                            Substituter& substituter) {
+  JsonValue all{JsonValue::Kind::kObject, "", "", mail.variables};
+  HOLDFAST_RETURN_IF_ERROR(substituter.ApplyToStrings("variables", all));
+  std::vector<JsonValue> own = version.variables;
+  for (const auto& [placeholder, value] : version.substitutions) {
+    own.push_back({JsonValue::Kind::kString, placeholder, value, {}});
+  }
+  std::set<std::string_view> names;
+  for (const JsonValue& one : own) names.insert(one.name);
+  std::erase_if(all.items, [&names](const JsonValue& one) { return names.contains(one.name); });
+  all.items.insert(all.items.end(), own.begin(), own.end());
+  return all;
+}
+
 // Every event repeats the tags, so a single message has the limits of a mailing.
 absl::Status CheckMessageTags(const std::vector<std::string>& tags) {
   if (tags.size() > static_cast<size_t>(kMailingTagsMax)) {
@@ -131,6 +156,33 @@ bool UsesPlaceholder(const smtp::Draft& draft, std::string_view placeholder) {
                      [&is_in](const smtp::DraftField& field) { return is_in(field.value); });
 }
 
+absl::Status SubstituteInDraft(Substituter& substituter, smtp::Draft& draft) {
+  HOLDFAST_RETURN_IF_ERROR(substituter.Apply("from", &draft.from.name));
+  for (smtp::NamedAddress& one : draft.reply_to) {
+    HOLDFAST_RETURN_IF_ERROR(substituter.Apply("reply_to", &one.name));
+    HOLDFAST_RETURN_IF_ERROR(substituter.Apply("reply_to", &one.address));
+  }
+  HOLDFAST_RETURN_IF_ERROR(substituter.Apply("subject", &draft.subject));
+  HOLDFAST_RETURN_IF_ERROR(substituter.Apply("text", &draft.text));
+  HOLDFAST_RETURN_IF_ERROR(substituter.Apply("html", &draft.html));
+  for (smtp::DraftField& field : draft.headers) {
+    HOLDFAST_RETURN_IF_ERROR(substituter.Apply("headers", &field.value));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ExpandStoredTemplate(ProviderMail& mail, bool allow_raw_html,
+                                  Substituter& substituter) {
+  const Personalization& version = mail.personalizations.front();
+  smtp::TemplateOptions options;
+  options.allow_raw_html = allow_raw_html;
+  options.provider_dialect = true;
+  for (const auto& one : version.substitutions) options.placeholders.push_back(one.first);
+  HOLDFAST_ASSIGN_OR_RETURN(const JsonValue variables,
+                            TemplateVariables(mail, version, substituter));
+  return smtp::ExpandDraft(mail.draft, options, VariablesOf(variables));
+}
+
 absl::Status ComposeInto(ProviderMail& mail, Substituter& substituter, ApiMessage* message) {
   smtp::Draft& draft = mail.draft;
   const Personalization& version = mail.personalizations.front();
@@ -144,19 +196,13 @@ absl::Status ComposeInto(ProviderMail& mail, Substituter& substituter, ApiMessag
   }
   draft.to = version.to;
   draft.cc = version.cc;
-  HOLDFAST_RETURN_IF_ERROR(substituter.Apply("from", &draft.from.name));
-  for (smtp::NamedAddress& one : draft.reply_to) {
-    HOLDFAST_RETURN_IF_ERROR(substituter.Apply("reply_to", &one.name));
-    HOLDFAST_RETURN_IF_ERROR(substituter.Apply("reply_to", &one.address));
-  }
-  HOLDFAST_RETURN_IF_ERROR(substituter.Apply("subject", &draft.subject));
-  HOLDFAST_RETURN_IF_ERROR(substituter.Apply("text", &draft.text));
-  HOLDFAST_RETURN_IF_ERROR(substituter.Apply("html", &draft.html));
-  for (smtp::DraftField& field : draft.headers) {
-    HOLDFAST_RETURN_IF_ERROR(substituter.Apply("headers", &field.value));
-  }
+  HOLDFAST_RETURN_IF_ERROR(
+      mail.stored ? ExpandStoredTemplate(mail, mail.stored->allow_raw_html, substituter)
+                  : SubstituteInDraft(substituter, draft));
   message->sender = draft.from.address;
   HOLDFAST_ASSIGN_OR_RETURN(message->content, smtp::Compose(draft, {}));
+  message->tracking = mail.tracking;
+  if (mail.tracking.any()) message->draft = std::move(draft);
   return absl::OkStatus();
 }
 
@@ -210,7 +256,9 @@ void MoveContent(ProviderMail& mail, admin::MailingContent* content) {
     attachment->set_content(std::move(one.content));
     attachment->set_content_id(std::move(one.content_id));
   }
-  content->set_no_mustache(true);
+  content->set_no_mustache(!mail.stored);
+  content->set_provider_dialect(mail.stored.has_value());
+  content->set_allow_raw_html(mail.stored && mail.stored->allow_raw_html);
   std::set<std::string_view> placeholders;
   for (const Personalization& version : mail.personalizations) {
     for (const auto& substitution : version.substitutions) placeholders.insert(substitution.first);
@@ -226,6 +274,11 @@ absl::Status AddRecipients(const ProviderMail& mail, const Personalization& vers
   HOLDFAST_RETURN_IF_ERROR(substituter.Use(version.substitutions));
   admin::MailingRecipient common;
   common.set_variables(JsonObjectOf(version.substitutions));
+  if (mail.stored) {
+    HOLDFAST_ASSIGN_OR_RETURN(const JsonValue variables,
+                              TemplateVariables(mail, version, substituter));
+    common.set_variables(JsonWriter().Value(variables).Take());
+  }
   HOLDFAST_ASSIGN_OR_RETURN(const std::string metadata, MetadataOf(mail, version, substituter));
   if (metadata != request->metadata()) common.set_metadata(metadata);
   const auto add_header = [&common](std::string_view name, std::string value) {
@@ -273,6 +326,11 @@ void ProviderMail::AddHeader(std::string_view name, std::string_view value) {
   }
 }
 
+absl::Status ProviderMail::UseTemplate(const StoredTemplate& from) {
+  stored = {from.allow_raw_html(), from.updated_us()};
+  return FillDraft(from, draft);
+}
+
 void ProviderMail::AppendFooters() {
   if (text_footer.empty()) return;
   unsubscribe_placeholders.emplace_back(kFooterLink);
@@ -295,6 +353,7 @@ bool ProviderMail::IsPersonalMailing() const {
   for (const smtp::DraftField& field : draft.headers) {
     if (smtp::ToLowerAscii(field.name).starts_with("list-unsubscribe")) return false;
   }
+  if (stored && UsesPlaceholder(draft, smtp::kUnsubscribeVariable)) return false;
   return std::none_of(unsubscribe_placeholders.begin(), unsubscribe_placeholders.end(),
                       [this](const std::string& one) { return UsesPlaceholder(draft, one); });
 }
@@ -338,6 +397,9 @@ absl::StatusOr<admin::CreateMailingRequest> MailingOf(ProviderMail mail) {
   request.set_no_summary(true);
   request.set_no_warnings(true);
   request.set_keep_duplicates(true);
+  request.set_track_opens(mail.tracking.opens);
+  request.set_track_clicks(mail.tracking.clicks);
+  request.set_track_text_clicks(mail.tracking.text_clicks);
   Substituter substituter;
   for (const Personalization& version : mail.personalizations) {
     HOLDFAST_RETURN_IF_ERROR(AddRecipients(mail, version, substituter, &request));

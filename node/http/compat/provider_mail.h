@@ -12,6 +12,8 @@
 #include <vector>
 
 #include "base/status.h"
+#include "node/bulk/templates/stored_template.h"
+#include "node/inbound/api/json.h"
 #include "node/inbound/api/message_submitter.h"
 #include "node/inbound/streams/provider_options.h"
 #include "proto/mailing.pb.h"
@@ -29,12 +31,14 @@ struct Personalization {
   std::vector<smtp::DraftField> headers;  // These replace the draft's, and may include Subject.
   TextByName substitutions;               // By the whole placeholder.
   TextByName metadata;                    // Added to that of the request.
+  std::vector<JsonValue> variables;       // For a stored template. Added to those of the request.
 };
 
 // `ignores_opt_outs` is never set with `is_mailing` or a campaign.
 struct ProviderMail : ProviderOptions {
   // X-Holdfast-Stream and X-Holdfast-Campaign become options, not header fields.
   void AddHeader(std::string_view name, std::string_view value);
+  absl::Status UseTemplate(const StoredTemplate& from);
   size_t RecipientCount() const;
   // It is a mailing only because it has variables: it has one recipient, and no campaign, stream,
   // List-Unsubscribe field or unsubscribe link.
@@ -53,6 +57,14 @@ struct ProviderMail : ProviderOptions {
   // SendGrid's subscription tracking: `<% %>` is the unsubscribe link, and may enclose its label.
   std::string text_footer;
   std::string html_footer;
+  smtp::Tracking tracking;
+  // Set if the draft has the content of a stored template.
+  struct Template {
+    bool allow_raw_html = false;
+    int64_t updated_us = 0;
+  };
+  std::optional<Template> stored;
+  std::vector<JsonValue> variables;  // The members of an object. Strings may have placeholders.
 };
 
 absl::StatusOr<ApiMessage> MessageOf(ProviderMail mail);

@@ -11,6 +11,7 @@
 #include "node/bulk/mailing/mailings.h"
 #include "node/http/compat/mailgun_feedback.h"
 #include "node/http/compat/mailgun_request.h"
+#include "node/http/compat/mailgun_templates.h"
 #include "node/http/compat/sendgrid_request.h"
 #include "node/inbound/api/form.h"
 #include "node/inbound/api/json_writer.h"
@@ -116,8 +117,9 @@ ProviderResult SendProviderMail(const ProviderParts& parts, const ApiRequest& re
                                 ProviderMail mail, const std::function<std::string()>& fields) {
   std::string digest;
   if (mail.RecipientCount() >= kRepeatRecipientsMin && !mail.test_mode) {
-    digest =
-        absl::BytesToHexString(parts.idempotency.Claim(request.user_id_scope, "", fields()).digest);
+    // After its template was replaced, an equal request sends other mail.
+    const std::string all = fields() + (mail.stored ? format("{}", mail.stored->updated_us) : "");
+    digest = absl::BytesToHexString(parts.idempotency.Claim(request.user_id_scope, "", all).digest);
   }
   if (mail.is_mailing) return SendAsMailing(parts, request, std::move(mail), digest);
   absl::StatusOr<ApiMessage> message = MessageOf(std::move(mail));
@@ -139,7 +141,8 @@ ApiResponse PostMailgunMessage(const ProviderParts& parts, const ApiRequest& req
   ApiFields form;
   if (auto problem = ParseFormBody(request, &form)) return *std::move(problem);
   form.insert(form.end(), request.query.begin(), request.query.end());
-  absl::StatusOr<ProviderMail> mail = ReadMailgunForm(form, mime);
+  absl::StatusOr<ProviderMail> mail =
+      ReadMailgunForm(form, mime, parts.templates.LookupFor(request.user()));
   if (!mail.ok()) return ProblemOf(mail.status());
   // Not the body itself, whose boundary differs in each try. With the Go client, the order of
   // header fields and variables differs too.
@@ -166,7 +169,8 @@ ApiResponse PostSendGridMail(const ProviderParts& parts, const ApiRequest& reque
   {
     JsonValue document;
     if (auto problem = ParseJsonBody(request, &document)) return *std::move(problem);
-    if (auto problem = ReadSendGridMail(document, &mail)) return *std::move(problem);
+    const TemplateLookup lookup = parts.templates.LookupFor(request.user());
+    if (auto problem = ReadSendGridMail(document, &mail, lookup)) return *std::move(problem);
   }
   ApiResponse response(mail.test_mode ? 200 : 202, "", "");
   ProviderResult result =
@@ -218,6 +222,9 @@ void AddProviderRoutes(const ProviderParts& parts, ApiRouter& router) {
   for (const char* list : {"bounces", "complaints", "unsubscribes"}) {
     AddMailgunListRoutes(parts, list, router);
   }
+  ApiRoute template_route;
+  template_route.format_problem = MailgunProblem;
+  AddMailgunTemplateRoutes(parts.templates, template_route, router);
   router.Add(
       {.method = "POST",
        .path = "/v3/mail/send",

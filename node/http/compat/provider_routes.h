@@ -5,6 +5,7 @@
 //   POST             /v3/{domain}/messages, /v3/{domain}/messages.mime      Mailgun
 //   GET              /v3/{domain}/events
 //   GET POST DELETE  /v3/{domain}/bounces, complaints, unsubscribes
+//                    /v3/{domain}/templates: see mailgun_templates.h
 //   POST             /v3/mail/send                                          SendGrid
 //
 // {domain} is not used: the key's user decides what may be sent and seen.
@@ -28,12 +29,14 @@ class Mailings;
 class MessageSubmitter;
 class PolicyHolder;
 class Suppressions;
+class TemplateStore;
 
 struct ProviderParts : NodeEnv {
   MessageSubmitter& submitter;
   const IdempotencyKeys& idempotency;
   Mailings& mailings;
   Suppressions& suppressions;
+  TemplateStore& templates;
   History* history;  // Null: it is disabled.
 };
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "node/bulk/templates/template_routes.h"
 #include "node/inbound/api/json_field.h"
 #include "node/inbound/api/router.h"
 #include "smtp/compose/field_values.h"
@@ -69,16 +70,25 @@ TextByName ReadTexts(const JsonField& field) {
   return texts;
 }
 
-void RefuseIfPresent(const JsonField& field, std::string_view reason) {
-  if (field.present()) field.Fail(std::string(reason));
+void ReadTemplateData(const JsonField& field, const JsonField& root, Personalization* version) {
+  const JsonField data = field["dynamic_template_data"];
+  const bool has_template = root["template_id"].present();
+  if (has_template && !version->substitutions.empty()) {
+    field["substitutions"].Fail("cannot be used with a template; use dynamic_template_data");
+  }
+  // PHP writes an empty object as [].
+  if (!data.present() || (data.Is(JsonValue::Kind::kArray) && data.value()->items.empty())) return;
+  if (!has_template || !data.Is(JsonValue::Kind::kObject)) {
+    return data.Fail("must be an object, and needs template_id");
+  }
+  version->variables = data.value()->items;
 }
 
+// `has_subject`: the template has one, which takes precedence at SendGrid.
 Personalization ReadPersonalization(const JsonField& field, const JsonField& root,
-                                    const ProviderMail& mail) {
+                                    const ProviderMail& mail, bool has_subject) {
   field.AllowOnly({"to", "cc", "bcc", "from", "subject", "headers", "substitutions", "custom_args",
                    "send_at", "dynamic_template_data"});
-  RefuseIfPresent(field["dynamic_template_data"],
-                  "belongs to stored templates, which are not supported; use substitutions");
   Personalization version;
   version.to = ReadSendGridAddresses(field["to"].Required());
   if (field["to"].present() && version.to.empty()) field["to"].Fail("must have an address");
@@ -87,9 +97,9 @@ Personalization ReadPersonalization(const JsonField& field, const JsonField& roo
   if (field["from"].present() && ReadSendGridAddress(field["from"]) != mail.draft.from) {
     field["from"].Fail("must equal the request's; send one request for each sender");
   }
-  if (!field["subject"].present()) root["subject"].Required();
+  if (!has_subject && !field["subject"].present()) root["subject"].Required();
   std::string subject = ReadSendGridLine(field["subject"], kSendGridValueBytesMax);
-  if (!subject.empty() && subject != mail.draft.subject) {
+  if (!has_subject && !subject.empty() && subject != mail.draft.subject) {
     version.headers.push_back({"Subject", std::move(subject)});
   }
   for (const auto& [name, value] : ReadTexts(field["headers"])) {
@@ -97,16 +107,17 @@ Personalization ReadPersonalization(const JsonField& field, const JsonField& roo
   }
   version.substitutions = ReadTexts(field["substitutions"]);
   version.metadata = ReadTexts(field["custom_args"]);
+  ReadTemplateData(field, root, &version);
   return version;
 }
 
-void ReadPersonalizations(const JsonField& root, ProviderMail* mail) {
+void ReadPersonalizations(const JsonField& root, bool has_subject, ProviderMail* mail) {
   const JsonField list = root["personalizations"].Required();
   const std::vector<JsonField> items = list.Items(kProviderRecipientsMax);
   if (list.present() && items.empty()) list.Fail("must have a personalization");
   mail->is_mailing = items.size() > 1;
   // A mailing's status shows the subject of its template.
-  if (!root["subject"].present() && !items.empty()) {
+  if (!has_subject && !root["subject"].present() && !items.empty()) {
     mail->draft.subject = ReadSendGridLine(items.front()["subject"], kSendGridValueBytesMax);
   }
   std::optional<int64_t> first_send_at;
@@ -118,7 +129,7 @@ void ReadPersonalizations(const JsonField& root, ProviderMail* mail) {
     if (send_at != first_send_at) {
       own.Fail("must be equal in all personalizations; send one request for each time");
     }
-    mail->personalizations.push_back(ReadPersonalization(item, root, *mail));
+    mail->personalizations.push_back(ReadPersonalization(item, root, *mail, has_subject));
   }
   if (first_send_at.value_or(0) > 0) mail->send_at = absl::FromUnixSeconds(*first_send_at);
   if (mail->RecipientCount() > kProviderRecipientsMax) {
@@ -127,7 +138,8 @@ void ReadPersonalizations(const JsonField& root, ProviderMail* mail) {
 }
 
 void ReadSendGridContent(const JsonField& root, smtp::Draft* draft) {
-  for (const JsonField& part : root["content"].Required().Items(2)) {
+  if (!root["template_id"].present()) root["content"].Required();
+  for (const JsonField& part : root["content"].Items(2)) {
     part.AllowOnly({"type", "value"});
     const std::string type =
         smtp::ToLowerAscii(part["type"].Required().Line(kSendGridLabelBytesMax));
@@ -158,6 +170,11 @@ void ReadSendGridContent(const JsonField& root, smtp::Draft* draft) {
   }
 }
 
+// Any other value is accepted, and asks for nothing.
+bool IsTrackingEnabled(const JsonField& flag) {
+  return flag.Is(JsonValue::Kind::kBool) && flag.Flag();
+}
+
 void ReadSendGridSettings(const JsonField& root, ProviderMail* mail) {
   for (const JsonField& setting : root["mail_settings"].Members(kSendGridMembersMax)) {
     const bool enabled = setting["enable"].Flag();
@@ -169,6 +186,10 @@ void ReadSendGridSettings(const JsonField& root, ProviderMail* mail) {
       setting.Fail("is not supported; disable it");
     }
   }
+  const JsonField clicks = root["tracking_settings"]["click_tracking"];
+  mail->tracking.opens = IsTrackingEnabled(root["tracking_settings"]["open_tracking"]["enable"]);
+  mail->tracking.clicks = IsTrackingEnabled(clicks["enable"]);
+  mail->tracking.text_clicks = mail->tracking.clicks && IsTrackingEnabled(clicks["enable_text"]);
   const JsonField subscription = root["tracking_settings"]["subscription_tracking"];
   const std::string tag = subscription["substitution_tag"].Line(smtp::kPlaceholderBytesMax);
   if (!subscription["enable"].Flag()) return;
@@ -181,10 +202,20 @@ void ReadSendGridSettings(const JsonField& root, ProviderMail* mail) {
 
 }  // namespace
 
-std::optional<ApiProblem> ReadSendGridMail(const JsonValue& document, ProviderMail* mail) {
+std::optional<ApiProblem> ReadSendGridMail(const JsonValue& document, ProviderMail* mail,
+                                           const TemplateLookup& lookup) {
   std::vector<FieldError> errors;
   const JsonField root(document, &errors);
-  RefuseIfPresent(root["template_id"], "names a stored template, which is not supported");
+  std::optional<StoredTemplate> stored;
+  if (const JsonField id = root["template_id"]; id.present()) {
+    absl::StatusOr<StoredTemplate> found = lookup(id.Line(kSendGridLabelBytesMax));
+    if (!found.ok()) {
+      ApiProblem problem = ProblemAtMember(found.status());
+      if (problem.errors.empty()) return problem;
+      return InvalidField("/template_id", std::move(problem.errors.front().detail));
+    }
+    stored = *std::move(found);
+  }
   root.AllowOnly({"personalizations", "from", "reply_to", "reply_to_list", "subject", "content",
                   "attachments", "template_id", "headers", "categories", "custom_args", "send_at",
                   "mail_settings", "tracking_settings"});
@@ -200,7 +231,15 @@ std::optional<ApiProblem> ReadSendGridMail(const JsonValue& document, ProviderMa
   mail->metadata = ReadTexts(root["custom_args"]);
   ReadSendGridContent(root, &draft);
   ReadSendGridSettings(root, mail);
-  ReadPersonalizations(root, mail);
+  const bool has_subject = stored && !stored->subject().empty();
+  if (stored) {
+    // SendGrid ignores the request's content.
+    draft.text.clear();
+    draft.html.clear();
+    if (has_subject) draft.subject.clear();
+    if (const absl::Status used = mail->UseTemplate(*stored); !used.ok()) return ProblemOf(used);
+  }
+  ReadPersonalizations(root, has_subject, mail);
   if (mail->ignores_opt_outs && (mail->is_mailing || !mail->campaign.empty())) {
     root["mail_settings"]["bypass_list_management"].Fail(
         "is only for single messages; send one personalization, without a campaign");

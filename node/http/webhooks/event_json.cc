@@ -47,6 +47,7 @@ void WriteEvent(const admin::MailEvent& event, JsonWriter& json) {
   json.Key("attempts").Integer(event.attempts());
   json.Key("late").Flag(event.late());
   json.Key("suppresses").Flag(event.suppresses());
+  if (!event.url().empty()) json.Key("url").Text(event.url());
   if (event.has_next_attempt()) json.Key("next_attempt").Time(TimeOfStamp(event.next_attempt()));
   json.End();
 }

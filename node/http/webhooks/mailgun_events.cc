@@ -90,6 +90,17 @@ std::string MailgunEvent(const admin::MailEvent& event, std::string_view name, i
   json.Key("message").BeginObject().Key("headers").BeginObject();
   json.Key("message-id").Text(AnsweredId(event, message_id)).Key("to").Text(recipient);
   json.Key("x-sent-message-id").Text(message_id).End().End();
+  if (name == "clicked") json.Key("url").Text(event.url());
+  if (name == "clicked" || name == "opened") {
+    // Consumers read these members. Nothing about the client is stored.
+    json.Key("ip").Text("").Key("geolocation").BeginObject();
+    for (const char* key : {"country", "region", "city"}) json.Key(key).Text("Unknown");
+    json.End().Key("client-info").BeginObject();
+    for (const char* key : {"client-name", "client-os", "client-type", "device-type"}) {
+      json.Key(key).Text("unknown");
+    }
+    json.Key("user-agent").Text("").End();
+  }
   if (failed) {
     json.Key("severity").Text(temporary ? "temporary" : "permanent");
     json.Key("reason").Text(MailgunReason(event));
@@ -103,7 +114,8 @@ std::string MailgunEvent(const admin::MailEvent& event, std::string_view name, i
 std::string_view MailgunEventName(const admin::MailEvent& event) {
   if (IsTestModeEvent(event)) return "delivered";
   const std::string& type = event.type();
-  for (const std::string_view same : {"accepted", "delivered", "complained", "unsubscribed"}) {
+  for (const std::string_view same :
+       {"accepted", "delivered", "complained", "unsubscribed", "opened", "clicked"}) {
     if (type == same) return same;
   }
   const bool failed =

@@ -11,8 +11,8 @@
 
 namespace holdfast::node {
 
-// "accepted", "delivered", "failed", "complained" or "unsubscribed". Empty: Mailgun has no such
-// event.
+// "accepted", "delivered", "failed", "complained", "unsubscribed", "opened" or "clicked". Empty:
+// Mailgun has no such event.
 std::string_view MailgunEventName(const admin::MailEvent& event);
 
 // One JSON object for each recipient; none if the name is empty or the recipient is unknown.

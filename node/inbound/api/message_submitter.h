@@ -14,6 +14,7 @@
 
 #include "node/inbound/api/idempotency.h"
 #include "node/inbound/api/response.h"
+#include "smtp/compose/draft.h"
 #include "smtp/server/envelope.h"
 
 namespace holdfast::node {
@@ -33,6 +34,11 @@ struct ApiMessage {
   // Only checks sender, recipients, From field and size. Nothing is queued or counted.
   bool dry_run = false;
   bool ignores_opt_outs = false;  // As in command::Envelope.
+  // What `content` was composed from, if the request asks for tracking. Submit() composes it again
+  // if the message may be tracked.
+  std::optional<smtp::Draft> draft;
+  smtp::Tracking tracking;
+  std::string queue_id;  // Set by Submit() if the content refers to it.
 };
 
 struct SubmitResult {

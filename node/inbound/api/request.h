@@ -29,7 +29,8 @@ using ApiFields = std::vector<ApiField>;
 const ApiField* FindField(const ApiFields& fields, std::string_view name);
 
 struct ApiRequest {
-  std::string method;    // "POST". A HEAD request reaches its handler as "GET".
+  std::string method;  // "POST". A HEAD request reaches its handler as "GET".
+  bool is_head = false;
   std::string path;      // As received, without the query.
   std::string base_url;  // "https://mail.example.com:8443", from the Host field.
   ApiFields parameters;  // The route's {placeholders}, percent-decoded.

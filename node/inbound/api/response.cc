@@ -12,6 +12,7 @@ std::string_view HttpStatusText(int status) {
       {201, "Created"},
       {202, "Accepted"},
       {204, "No Content"},
+      {302, "Found"},
       {400, "Bad Request"},
       {401, "Unauthorized"},
       {403, "Forbidden"},

@@ -61,10 +61,6 @@ smtp::Reply RefusalOf(const absl::Status& status, const std::string& hostname) {
   return smtp::Reply(451, {4, 3, 2}, smtp::RefusalReason::kNotReady, Message(status));
 }
 
-RuleClient RuleClientOf(const smtp::ClientFacts& client) {
-  return {.address = client.address, .user = client.auth_user, .listener = client.listener.address};
-}
-
 void ApplyMessageRules(const PolicySettings& policy, const smtp::ClientFacts& client,
                        const smtp::Path& sender, smtp::MailDecision* decision) {
   if (policy.rules == nullptr || !decision->trusted) return;
@@ -77,6 +73,10 @@ void ApplyMessageRules(const PolicySettings& policy, const smtp::ClientFacts& cl
 }
 
 }  // namespace
+
+RuleClient RuleClientOf(const smtp::ClientFacts& client) {
+  return {.address = client.address, .user = client.auth_user, .listener = client.listener.address};
+}
 
 Admission::Admission(const NodeHealth& health, const RecordHolder& records, std::string hostname)
     : health_(health), records_(records), hostname_(std::move(hostname)) {}

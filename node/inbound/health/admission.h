@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "base/mutex.h"
+#include "node/config/mail_rules.h"
 #include "node/inbound/quota/sender_rate_limiter.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
@@ -24,6 +25,9 @@
 #include "smtp/server/relay_rules.h"
 
 namespace holdfast::node {
+
+// The client as the policy's rules match it. The result refers to `client`.
+RuleClient RuleClientOf(const smtp::ClientFacts& client);
 
 class Admission final : public smtp::AdmissionPolicy {
  public:

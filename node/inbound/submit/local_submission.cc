@@ -153,8 +153,8 @@ void LocalSubmission::Begin() {
   envelope->by_http = true;
   envelope->ignores_opt_outs = message_.ignores_opt_outs;
   if (message_.send_at > envelope->received) envelope->release_at = message_.send_at;
-  absl::StatusOr<std::unique_ptr<smtp::Submission>> begun =
-      parts_.path.BeginRequest(envelope, message_.idempotency ? &*message_.idempotency : nullptr);
+  absl::StatusOr<std::unique_ptr<smtp::Submission>> begun = parts_.path.BeginRequest(
+      envelope, message_.idempotency ? &*message_.idempotency : nullptr, message_.queue_id);
   if (!begun.ok()) return core_.OnBegun(begun.status());
   submission_ = *std::move(begun);
   if (check_ != nullptr) submission_ = check_->Intercept(envelope, std::move(submission_));

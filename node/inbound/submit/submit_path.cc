@@ -486,20 +486,22 @@ std::string SubmitPath::NextQueueId() {
 
 absl::StatusOr<std::unique_ptr<smtp::Submission>> SubmitPath::Begin(
     std::shared_ptr<const smtp::Envelope> envelope) {
-  return BeginIn(std::nullopt, std::move(envelope));
+  return BeginIn(std::nullopt, std::move(envelope), "");
 }
 
 absl::StatusOr<std::unique_ptr<smtp::Submission>> SubmitPath::BeginRequest(
-    std::shared_ptr<const smtp::Envelope> envelope, const IdempotencyClaim* claim) {
+    std::shared_ptr<const smtp::Envelope> envelope, const IdempotencyClaim* claim,
+    const std::string& queue_id) {
   std::optional<GroupId> group;
   if (claim != nullptr) group = claim->group;
-  HOLDFAST_ASSIGN_OR_RETURN(auto submission, BeginIn(group, std::move(envelope)));
+  HOLDFAST_ASSIGN_OR_RETURN(auto submission, BeginIn(group, std::move(envelope), queue_id));
   submission->SetRequest(claim);
   return submission;
 }
 
 absl::StatusOr<std::unique_ptr<GroupSubmission>> SubmitPath::BeginIn(
-    std::optional<GroupId> group, std::shared_ptr<const smtp::Envelope> envelope) {
+    std::optional<GroupId> group, std::shared_ptr<const smtp::Envelope> envelope,
+    const std::string& queue_id) {
   if (rates_ != nullptr) {
     const std::optional<SenderIdentity> sender = rates_->LimitedSender(envelope->client);
     if (sender) HOLDFAST_RETURN_IF_ERROR(rates_->Look(*sender, envelope->recipients.size()));
@@ -516,9 +518,9 @@ absl::StatusOr<std::unique_ptr<GroupSubmission>> SubmitPath::BeginIn(
   const uint64_t disk_bytes = declared > 0 ? declared : kUndeclaredBytes;
   std::optional<DiskBudget::Reservation> disk = parts_.health.disk().TryReserve(disk_bytes);
   if (!disk) return NoRoom();
-  auto submission =
-      std::make_unique<GroupSubmission>(*this, *group, NextQueueId(), std::move(envelope),
-                                        *std::move(reservation), disk_bytes, *std::move(disk));
+  auto submission = std::make_unique<GroupSubmission>(
+      *this, *group, queue_id.empty() ? NextQueueId() : queue_id, std::move(envelope),
+      *std::move(reservation), disk_bytes, *std::move(disk));
   return submission;
 }
 

@@ -79,9 +79,10 @@ class SubmitPath final : public smtp::MessageSink {
   // Begin() for the HTTP API, whose clients confirm nothing, so replays are not looked for. With a
   // `claim`, which outlives the submission, the message goes to that group and its Enqueue stores
   // the key with the answer "QUEUE-ID MESSAGE-ID". Commit() then returns kAlreadyExists if the key
-  // is known, and nothing is queued.
+  // is known, and nothing is queued. `queue_id` is empty, or an unused result of NextQueueId().
   absl::StatusOr<std::unique_ptr<smtp::Submission>> BeginRequest(
-      std::shared_ptr<const smtp::Envelope> envelope, const IdempotencyClaim* claim);
+      std::shared_ptr<const smtp::Envelope> envelope, const IdempotencyClaim* claim,
+      const std::string& queue_id = "");
   void Confirmed(const std::string& queue_id) override;
   void Unconfirmed(const std::string& queue_id) override;
 
@@ -99,7 +100,8 @@ class SubmitPath final : public smtp::MessageSink {
   friend class GroupSubmission;
 
   absl::StatusOr<std::unique_ptr<GroupSubmission>> BeginIn(
-      std::optional<GroupId> group, std::shared_ptr<const smtp::Envelope> envelope);
+      std::optional<GroupId> group, std::shared_ptr<const smtp::Envelope> envelope,
+      const std::string& queue_id);
 
   // The group's commands may have what that feature level brought. Asks its rows until they say so.
   bool IsAtLevel(GroupId group, uint32_t level);

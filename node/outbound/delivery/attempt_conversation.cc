@@ -527,9 +527,11 @@ boost::asio::awaitable<bool> AttemptConversation::Render(const std::vector<size_
     TakeOwnFailure(status, stored);
     co_return false;
   }
-  const RecipientTokens* const tokens = task_->recipients[positions.front()].tokens.get();
-  status = rendered.Render(*task_->templated, tokens == nullptr ? "" : tokens->unsubscribe_url,
-                           transaction);
+  const AttemptRecipient& recipient = task_->recipients[positions.front()];
+  const RecipientTokens* const tokens = recipient.tokens.get();
+  status = rendered.Render(
+      *task_->templated, tokens == nullptr ? "" : tokens->unsubscribe_url,
+      tokens == nullptr || recipient.is_copy ? nullptr : tokens->tracking_url_of, transaction);
   if (status.ok()) co_return true;
   smtp::TransactionResult result;
   smtp::RecipientOutcome& outcome = result.recipients.emplace_back();

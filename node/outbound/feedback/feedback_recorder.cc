@@ -8,6 +8,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "node/outbound/feedback/report_feedback.h"
+#include "node/replication/groups/group_tables.h"
 #include "proto/command.pb.h"
 #include "queue/state/feedback.h"
 #include "queue/state/mailings.h"
@@ -48,23 +49,29 @@ FeedbackRecorder::FeedbackRecorder(Parts parts)
     example.set_kind(static_cast<command::Feedback::Kind>(kind));
     recorded_[example.kind()] = &parts_.registry.AddCounter(
         "holdfast_feedback_total",
-        "Late bounces, complaints and unsubscribe requests that this node received, without "
-        "repeats.",
+        "Late bounces, complaints, unsubscribe requests, opens and clicks that this node received, "
+        "without repeats.",
         {{"type", std::string(queue::FeedbackEventType(example))}});
   }
 }
 
 void FeedbackRecorder::Record(command::Feedback feedback, Done done) {
-  absl::Status refusal = parts_.level.Needs(Feature::kFeedback);
-  if (refusal.ok()) refusal = parts_.may_stamp();
-  if (!refusal.ok()) return done(FeedbackResult(refusal));
   const bool posted = context_.TryPost([this, feedback = std::move(feedback), done]() mutable {
-    Propose(std::move(feedback), done);
+    RecordHere(std::move(feedback), done);
   });
   if (!posted) done(absl::UnavailableError("cannot record feedback: too many reports are waiting"));
 }
 
-void FeedbackRecorder::Propose(command::Feedback feedback, const Done& done) {
+bool FeedbackRecorder::IsRecorded(const command::Feedback& feedback) const {
+  const auto rows = parts_.groups.Rows(FeedbackGroup(feedback, parts_.queue_groups));
+  return rows != nullptr && GroupReader(*rows).Get(queue::FeedbackKey(feedback)).has_value();
+}
+
+void FeedbackRecorder::RecordHere(command::Feedback feedback, const Done& done) {
+  absl::Status refusal =
+      parts_.level.Needs(queue::IsOpenOrClick(feedback) ? Feature::kTracking : Feature::kFeedback);
+  if (refusal.ok()) refusal = parts_.may_stamp();
+  if (!refusal.ok()) return done(FeedbackResult(refusal));
   if (!feedback.address_hash().empty()) parts_.describe(feedback);
   feedback.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   if (!parts_.level.Has(Feature::kDoubtfulRefusals)) feedback.clear_doubtful();
@@ -77,7 +84,7 @@ void FeedbackRecorder::Propose(command::Feedback feedback, const Done& done) {
       [feedback = std::move(feedback), recorded, done](const raft::ProposeResult& result) {
         if (result.status.ok()) {
           recorded->Increment();
-          LogFeedback(feedback);
+          if (!queue::IsOpenOrClick(feedback)) LogFeedback(feedback);
         }
         done(FeedbackResult(result.status));
       });

@@ -1,5 +1,5 @@
 // node/outbound/feedback/feedback_recorder.h
-// FeedbackRecorder commits late bounces, complaints and unsubscribe requests
+// FeedbackRecorder commits late bounces, complaints, unsubscribe requests, opens and clicks
 // (queue/state/feedback.h). All feedback about one message goes to the same queue group, from any
 // node, so that group can tell a repeat.
 //
@@ -45,12 +45,14 @@ class FeedbackRecorder {
   // Sets `stamped_us`. `done` runs once, on any thread or inside the call.
   void Record(command::Feedback feedback, Done done);
   absl::Status RecordAndWait(command::Feedback feedback, absl::Time deadline);
-  // Later calls fail.
+  // As Record(), but reads the history on the caller's thread, and takes no waiting place.
+  void RecordHere(command::Feedback feedback, const Done& done);
+  // Whether this node's replica shows that the feedback would be a repeat. It reads the store.
+  bool IsRecorded(const command::Feedback& feedback) const;
+  // Later calls of Record() fail.
   void Stop() { context_.Stop(); }
 
  private:
-  void Propose(command::Feedback feedback, const Done& done);
-
   const Parts parts_;
   std::map<command::Feedback::Kind, Counter*> recorded_;
   ThreadContext context_;

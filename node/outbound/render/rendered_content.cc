@@ -24,9 +24,11 @@ boost::asio::awaitable<absl::Status> RenderedContent::Load(TemplateCache& cache,
 }
 
 absl::Status RenderedContent::Render(const TemplatedMail& mail, std::string_view unsubscribe_url,
+                                     const smtp::TrackingUrlOf& tracking_url_of,
                                      smtp::Transaction* transaction) {
   HOLDFAST_RETURN_IF_ERROR(template_.status());
-  HOLDFAST_ASSIGN_OR_RETURN(message_, RenderMail(*template_, mail, unsubscribe_url));
+  HOLDFAST_ASSIGN_OR_RETURN(message_,
+                            RenderMail(*template_, mail, unsubscribe_url, tracking_url_of));
   transaction->content_bytes = message_.bytes;
   transaction->needs_8bit = transaction->utf8_headers = message_.utf8_headers;
   transaction->smtputf8 |= message_.utf8_headers;

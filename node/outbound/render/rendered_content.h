@@ -4,7 +4,7 @@
 //
 //   RenderedContent rendered;
 //   status = co_await rendered.Load(cache, bodies.front().key, stored);
-//   status = rendered.Render(mail, unsubscribe_url, &transaction);
+//   status = rendered.Render(mail, unsubscribe_url, tracking_url_of, &transaction);
 //   smtp::FittedContent content(rendered);
 //
 // Threads: those of the conversation.
@@ -32,7 +32,7 @@ class RenderedContent final : public smtp::StoredBody {
   // Also sets the size of `transaction`, and what it needs of the next hop.
   // Errors: the template cannot be parsed or rendered. The mail should be deferred.
   absl::Status Render(const TemplatedMail& mail, std::string_view unsubscribe_url,
-                      smtp::Transaction* transaction);
+                      const smtp::TrackingUrlOf& tracking_url_of, smtp::Transaction* transaction);
 
   boost::asio::awaitable<absl::StatusOr<std::shared_ptr<const std::string>>> Next() override;
   void Rewind() override { next_ = 0; }

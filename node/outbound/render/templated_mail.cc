@@ -29,6 +29,8 @@ std::shared_ptr<const TemplatedMail> TemplatedMailOf(std::string_view queue_id,
   const command::Envelope& envelope = row.envelope();
   if (!envelope.has_variables() || envelope.recipients().empty()) return nullptr;
   const command::AppliedRules& rules = envelope.rules();
+  const smtp::Tracking tracking{envelope.track_opens(), envelope.track_clicks(),
+                                envelope.track_text_clicks()};
   return std::make_shared<const TemplatedMail>(TemplatedMail{
       std::string(queue_id),
       rules.redirects().empty() ? envelope.recipients(0).address() : rules.redirects(0).from(),
@@ -38,14 +40,17 @@ std::shared_ptr<const TemplatedMail> TemplatedMailOf(std::string_view queue_id,
       {.from = rules.new_from(),
        .removed = {rules.removed_fields().begin(), rules.removed_fields().end()},
        .added = {rules.added_fields().begin(), rules.added_fields().end()},
-       .rewrite_of = StoredRewrites(rules)}});
+       .rewrite_of = StoredRewrites(rules)},
+      rules.redirects().empty() ? tracking : smtp::Tracking()});
 }
 
 absl::StatusOr<smtp::RenderedMessage> RenderMail(const smtp::MessageTemplate& source,
                                                  const TemplatedMail& mail,
-                                                 std::string_view unsubscribe_url) {
+                                                 std::string_view unsubscribe_url,
+                                                 const smtp::TrackingUrlOf& tracking_url_of) {
   absl::StatusOr<smtp::RenderedMessage> message = source.Render(
-      {mail.address, mail.variables, unsubscribe_url}, {mail.date, mail.message_id, mail.queue_id});
+      {mail.address, mail.variables, unsubscribe_url, {mail.tracking, tracking_url_of}},
+      {mail.date, mail.message_id, mail.queue_id});
   if (!message.ok() || mail.edits.empty()) return message;
   const std::string_view first = *message->pieces.front();
   std::string edited = smtp::EditHeader(first.substr(0, message->header_bytes), mail.edits);

@@ -1,7 +1,7 @@
 // node/outbound/render/templated_mail.h
 // A message of a mailing is stored as a reference to the template and the recipient's variables.
 // TemplatedMail is everything from its row that rendering needs, so that every attempt, on any
-// node, and `holdfast queue cat` produce the same bytes.
+// node, and `holdfast queue cat` produce the same bytes. Only an attempt adds tracking.
 // Threads: values and pure functions.
 #pragma once
 
@@ -28,6 +28,7 @@ struct TemplatedMail {
   std::string message_id;
   absl::Time date;
   smtp::HeaderEdits edits = {};
+  smtp::Tracking tracking = {};  // None for redirected mail.
 };
 
 // Null if the row's bodies are the content itself.
@@ -36,8 +37,8 @@ std::shared_ptr<const TemplatedMail> TemplatedMailOf(std::string_view queue_id,
 
 // Errors: those of MessageTemplate::Render(). For a recipient that was checked at submission, the
 // cause is an unsubscribe URL that the policy no longer has.
-absl::StatusOr<smtp::RenderedMessage> RenderMail(const smtp::MessageTemplate& source,
-                                                 const TemplatedMail& mail,
-                                                 std::string_view unsubscribe_url);
+absl::StatusOr<smtp::RenderedMessage> RenderMail(
+    const smtp::MessageTemplate& source, const TemplatedMail& mail,
+    std::string_view unsubscribe_url, const smtp::TrackingUrlOf& tracking_url_of = nullptr);
 
 }  // namespace holdfast::node

@@ -39,6 +39,8 @@ absl::StatusOr<RecipientTokens> MakeRecipientTokens(TokenKeys* keys, const Strea
   token.sender = sender.value_or("");
   HOLDFAST_ASSIGN_OR_RETURN(made.unsubscribe_url,
                             keys->UnsubscribeUrl(stream.unsubscribe_url, token));
+  if (stream.allow_tracking)
+    made.tracking_url_of = keys->TrackingUrls(stream.unsubscribe_url, token);
   if (origin.bulk && !made.unsubscribe_url.empty()) {
     made.own_transaction = true;
     made.link_from = [keys, token, base = stream.unsubscribe_url, link = made.unsubscribe_url,

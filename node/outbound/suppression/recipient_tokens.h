@@ -14,6 +14,7 @@
 
 #include "base/status.h"
 #include "node/outbound/suppression/token.h"
+#include "smtp/compose/tracking.h"
 
 namespace holdfast::node {
 
@@ -21,9 +22,10 @@ class TokenKeys;
 struct StreamSettings;
 
 struct RecipientTokens {
-  std::string return_path;       // Replaces the envelope sender. Empty: that stays.
-  std::string unsubscribe_url;   // Empty: the stream has none.
-  bool own_transaction = false;  // They differ between the recipients of a message.
+  std::string return_path;              // Replaces the envelope sender. Empty: that stays.
+  std::string unsubscribe_url;          // Empty: the stream has none.
+  bool own_transaction = false;         // They differ between the recipients of a message.
+  smtp::TrackingUrlOf tracking_url_of;  // Null: the stream does not allow tracking.
 
   // The rest is only for bulk mail (bulk_header.h). Each field ends with CRLF.
   std::string feedback_id;

@@ -25,7 +25,11 @@ SuppressionFrontend::SuppressionFrontend(const Parts& parts)
   parts.duties.Add({.name = "first_token_key",
                     .context = parts.background,
                     .leader_of = kControlGroup,
-                    .pass = [this](const DutyPass& pass) { CreateFirstKey(pass); }});
+                    .pass = [this](const DutyPass& pass) {
+                      if (!LacksKey()) return;
+                      pass.RunAgainIn(kKeyCreationInterval);
+                      EnsureKey();
+                    }});
 }
 
 absl::Status SuppressionFrontend::AddKey(const ChangeNote& note, absl::Time deadline) {
@@ -41,12 +45,12 @@ bool SuppressionFrontend::LacksKey() const {
          !keys_.any();
 }
 
-void SuppressionFrontend::CreateFirstKey(const DutyPass& pass) {
-  if (!LacksKey()) return;
-  pass.RunAgainIn(kKeyCreationInterval);
+void SuppressionFrontend::EnsureKey() {
+  if (!LacksKey() || is_creating_.exchange(true)) return;
   const absl::Status added =
       AddKey({"holdfastd", "suppression rotate-key", "a stream needs tokens", "the first key"},
              parts_.clock.Now() + kKeyCreationTimeout);
+  is_creating_ = false;
   if (!added.ok()) Log(LogLevel::kWarn, "token_key_missing", {{"reason", Message(added)}});
 }
 

@@ -9,6 +9,8 @@
 
 #include <absl/time/time.h>
 
+#include <atomic>
+
 #include "base/status.h"
 #include "node/outbound/suppression/suppressions.h"
 #include "node/outbound/suppression/token_keys.h"
@@ -38,14 +40,17 @@ class SuppressionFrontend {
 
   // Blocks. Mail that is accepted from now on gets its tokens from the new key.
   absl::Status AddKey(const ChangeNote& note, absl::Time deadline);
+  // Creates the first key if a stream needs one, and may block for a few seconds. The control
+  // group's leader does this by itself, but only at its next pass.
+  void EnsureKey();
 
  private:
   bool LacksKey() const;
-  void CreateFirstKey(const DutyPass& pass);
 
   const Parts parts_;
   TokenKeys keys_;
   Suppressions suppressions_;
+  std::atomic<bool> is_creating_{false};
 };
 
 }  // namespace holdfast::node

@@ -56,6 +56,17 @@ std::vector<RowSpan> SplitIntoParts(RowSpan rows) {
 
 }  // namespace
 
+command::Feedback FeedbackAbout(const ResolvedToken& resolved) {
+  command::Feedback feedback;
+  feedback.set_queue_id(resolved.token.queue_id.ToString());
+  feedback.set_address_hash(resolved.token.address_hash);
+  feedback.set_address(resolved.token.address);
+  feedback.set_user(resolved.origin.owner);
+  feedback.set_stream(resolved.origin.stream);
+  feedback.set_mailing(resolved.origin.mailing);
+  return feedback;
+}
+
 std::string HashText(std::string_view address_hash) {
   return absl::BytesToHexString(ToAbsl(address_hash));
 }

@@ -27,6 +27,7 @@
 #include "node/outbound/suppression/suppression_table.h"
 #include "node/outbound/suppression/token.h"
 #include "node/replication/tables/table_batch.h"
+#include "proto/command.pb.h"
 
 namespace holdfast::node {
 
@@ -40,6 +41,9 @@ struct ResolvedToken {
   Token token;
   MailOrigin origin;
 };
+
+// Feedback about the token's recipient, without its kind.
+command::Feedback FeedbackAbout(const ResolvedToken& resolved);
 
 // An address's hash as 24 hexadecimal digits, and back. nullopt: the text is no such hash.
 std::string HashText(std::string_view address_hash);

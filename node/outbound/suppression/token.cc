@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "node/security/auth/password.h"
+#include "smtp/compose/tracking.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::node {
@@ -134,6 +135,7 @@ std::string EncodeToken(const Token& token, TokenPurpose purpose, const TokenKey
       address.size() + token.sender.size() < kTokenAddressBytesMax) {
     address.append("\n").append(token.sender);
   }
+  if (purpose == TokenPurpose::kClick) address.append("\n").append(token.target);
   bytes += MacOf(purpose, bytes, address, key);
   bytes += XorKeyStream(address, bytes, key);
   return ToBase32(bytes);
@@ -141,7 +143,10 @@ std::string EncodeToken(const Token& token, TokenPurpose purpose, const TokenKey
 
 std::optional<Token> DecodeToken(std::string_view text, TokenPurpose purpose,
                                  std::span<const TokenKey> keys) {
-  if (text.size() > (kFixedBytes + kTokenAddressBytesMax) * 8 / 5 + 1) return std::nullopt;
+  const bool has_target = purpose == TokenPurpose::kClick;
+  const size_t bytes_max =
+      kFixedBytes + kTokenAddressBytesMax + (has_target ? 1 + smtp::kTrackedTargetBytesMax : 0);
+  if (text.size() > bytes_max * 8 / 5 + 1) return std::nullopt;
   const std::optional<std::string> decoded = FromBase32(text);
   if (!decoded || decoded->size() < kFixedBytes) return std::nullopt;
   const std::string_view bytes = *decoded;
@@ -154,12 +159,12 @@ std::optional<Token> DecodeToken(std::string_view text, TokenPurpose purpose,
     const auto queue_id = queue::QueueId::ParseTyped(text.substr(0, queue::QueueId::kSize));
     if (!queue_id) return std::nullopt;
     const size_t end = address.find('\n');
-    return Token{*queue_id,
-                 std::string(bytes.substr(kQueueIdBytes, kAddressHashBytes)),
-                 std::string(bytes.substr(kOriginAt, kOriginIdBytes)),
-                 static_cast<uint8_t>(bytes[kDaysAt]),
-                 address.substr(0, end),
-                 end == std::string::npos ? "" : address.substr(end + 1)};
+    Token token{*queue_id, std::string(bytes.substr(kQueueIdBytes, kAddressHashBytes)),
+                std::string(bytes.substr(kOriginAt, kOriginIdBytes)),
+                static_cast<uint8_t>(bytes[kDaysAt]), address.substr(0, end)};
+    if (end != std::string::npos)
+      (has_target ? token.target : token.sender) = address.substr(end + 1);
+    return token;
   }
   return std::nullopt;
 }

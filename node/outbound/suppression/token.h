@@ -1,6 +1,7 @@
 // node/outbound/suppression/token.h
-// A token identifies one recipient of one message in a return path, an unsubscribe link or a
-// feedback field. It is authenticated, so feedback needs neither the queue nor the history.
+// A token identifies one recipient of one message in a return path, an unsubscribe link, a
+// tracking URL or a feedback field. It is authenticated, so feedback needs neither the queue nor
+// the history.
 //
 //   bytes  10  queue id
 //          12  address hash
@@ -9,7 +10,7 @@
 //           1  key version
 //           8  HMAC-SHA256 of the purpose and all other fields, truncated
 //           n  the recipient's address, encrypted; not in return paths. In a link, a line feed
-//              and the sender's domain may follow it
+//              and the sender's domain or the link's target may follow it
 //
 // The text is lower-case base32 without padding, and is read in any case. A return path's token has
 // exactly 64 characters, the limit of a local part (RFC 5321 4.5.3.1.1).
@@ -44,7 +45,13 @@ std::string CanonicalDomainOf(std::string_view address);
 std::string AddressHash(std::string_view address);
 
 // A token is valid only for the purpose that it was made for.
-enum class TokenPurpose : char { kReturnPath = 'r', kUnsubscribe = 'u', kFeedback = 'f' };
+enum class TokenPurpose : char {
+  kReturnPath = 'r',
+  kUnsubscribe = 'u',
+  kFeedback = 'f',
+  kOpen = 'o',
+  kClick = 'c',
+};
 
 // Whose mail a token was in.
 struct MailOrigin {
@@ -67,6 +74,8 @@ struct Token {
   std::string address = {};
   // The domain that the unsubscribe page names. Only in links, and only if there is room.
   std::string sender = {};
+  // Only for kClick: where the link leads, as smtp::LinkTarget() returns it.
+  std::string target = {};
 
   bool IsFor(std::string_view candidate) const { return AddressHash(candidate) == address_hash; }
   // For return paths: whether kReturnPathLifetime has passed.

@@ -11,6 +11,17 @@
 #include "node/security/auth/password.h"
 
 namespace holdfast::node {
+namespace {
+
+// Operators also write the URL with the path of the unsubscribe page.
+std::string_view WithoutEndpoint(std::string_view base_url) {
+  while (base_url.ends_with('/')) base_url.remove_suffix(1);
+  const std::string_view endpoint = kUnsubscribePath.substr(0, kUnsubscribePath.size() - 1);
+  if (base_url.ends_with(endpoint)) base_url.remove_suffix(endpoint.size());
+  return base_url;
+}
+
+}  // namespace
 
 absl::StatusOr<TokenKeys::Keys> TokenKeys::Current() {
   std::shared_ptr<const RecordSnapshot> records = records_.Current();
@@ -62,10 +73,19 @@ absl::StatusOr<std::string> TokenKeys::UnsubscribeUrl(std::string_view base_url,
                                                       const Token& token) {
   if (base_url.empty()) return std::string();
   HOLDFAST_ASSIGN_OR_RETURN(const std::string text, Encode(token, TokenPurpose::kUnsubscribe));
-  while (base_url.ends_with('/')) base_url.remove_suffix(1);
-  const std::string_view endpoint = kUnsubscribePath.substr(0, kUnsubscribePath.size() - 1);
-  if (base_url.ends_with(endpoint)) base_url.remove_suffix(endpoint.size());
-  return format("{}{}{}", base_url, kUnsubscribePath, text);
+  return format("{}{}{}", WithoutEndpoint(base_url), kUnsubscribePath, text);
+}
+
+smtp::TrackingUrlOf TokenKeys::TrackingUrls(std::string_view base_url, Token token) {
+  return [this, base = std::string(WithoutEndpoint(base_url)),
+          recipient = std::move(token)](std::string_view target) {
+    Token link = recipient;
+    link.target = target;
+    const absl::StatusOr<std::string> text =
+        Encode(link, target.empty() ? TokenPurpose::kOpen : TokenPurpose::kClick);
+    if (!text.ok()) return std::string();
+    return format("{}{}{}", base, target.empty() ? kOpenPath : kClickPath, *text);
+  };
 }
 
 bool TokenKeys::any() const { return !records_.Current()->All(kTokenKeyKind).empty(); }

@@ -17,6 +17,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "node/outbound/suppression/token.h"
+#include "smtp/compose/tracking.h"
 
 namespace holdfast::node {
 
@@ -30,6 +31,9 @@ inline constexpr std::string_view kTokenKeyKind = "tokenkey";
 inline constexpr std::string_view kFeedbackLocalPart = "fbl";
 // Tokens follow this in the path of an unsubscribe link.
 inline constexpr std::string_view kUnsubscribePath = "/unsubscribe/";
+// The same for the tracking image, and for a tracked link.
+inline constexpr std::string_view kOpenPath = "/track/open/";
+inline constexpr std::string_view kClickPath = "/track/click/";
 
 class TokenKeys {
  public:
@@ -45,6 +49,8 @@ class TokenKeys {
 
   // The recipient's link below a stream's `unsubscribe_url`. Empty if `base_url` is.
   absl::StatusOr<std::string> UnsubscribeUrl(std::string_view base_url, const Token& token);
+  // Makes the recipient's tracking URLs below that URL. This object outlives the result.
+  smtp::TrackingUrlOf TrackingUrls(std::string_view base_url, Token token);
 
   // Whether the cluster has a key, as far as this node knows.
   bool any() const;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "node/outbound/suppression/suppressions.h"
+#include "smtp/compose/tracking.h"
 
 namespace holdfast::node {
 namespace {
@@ -72,6 +73,24 @@ TEST_F(TokenTest, AnyChangeMakesALinkInvalid) {
     EXPECT_FALSE(DecodeToken(changed, TokenPurpose::kUnsubscribe, keys_)) << i;
     EXPECT_FALSE(DecodeToken(text.substr(0, i), TokenPurpose::kUnsubscribe, keys_)) << i;
   }
+}
+
+TEST_F(TokenTest, AClicksTargetIsSignedAndItsFormatIsFixed) {
+  token_.target = "https://a.example/";
+  const std::string text = EncodeToken(token_, TokenPurpose::kClick, keys_[1]);
+  EXPECT_EQ(text, "CLICKTOKEN");
+  EXPECT_EQ(DecodeToken(text, TokenPurpose::kClick, keys_).value().target, token_.target);
+  EXPECT_FALSE(DecodeToken(text, TokenPurpose::kOpen, keys_));
+  EXPECT_FALSE(DecodeToken(text, TokenPurpose::kUnsubscribe, keys_));
+  for (size_t i = 0; i < text.size(); ++i) {
+    std::string changed = text;
+    changed[i] = text[i] == '0' ? '1' : '0';
+    EXPECT_FALSE(DecodeToken(changed, TokenPurpose::kClick, keys_)) << i;
+  }
+  token_.address.resize(254, 'a');
+  token_.target.resize(smtp::kTrackedTargetBytesMax, 'b');
+  const std::string longest = EncodeToken(token_, TokenPurpose::kClick, keys_[1]);
+  EXPECT_EQ(DecodeToken(longest, TokenPurpose::kClick, keys_).value().target, token_.target);
 }
 
 TEST(AddressHashTest, SpellingsOfOneMailboxAreEqual) {

@@ -48,24 +48,6 @@ ApiResponse UnsubscribePage(int status, std::string_view title, std::string_view
   return page;
 }
 
-// Recipients read it, so it does not describe the cluster's state.
-ApiResponse UnsubscribeProblem(const ApiProblem& problem) {
-  if (problem.status == 404) {
-    return UnsubscribePage(404, kInvalidLinkTitle,
-                           "<p>Check that the whole link was copied from the message.</p>");
-  }
-  if (problem.status >= 500 || problem.status == 429) {
-    return UnsubscribePage(problem.status, "Please try again later",
-                           "<p>Your request could not be recorded at the moment.</p>");
-  }
-  return UnsubscribePage(problem.status, "This request is not valid",
-                         "<p>Open the link in the message again, and press the button.</p>");
-}
-
-ApiProblem TokenProblem(const absl::Status& status) {
-  return ProblemOf(absl::IsNotFound(status) ? status : absl::UnavailableError(status.message()));
-}
-
 absl::StatusOr<ResolvedToken> ResolveLink(Suppressions& suppressions, const ApiRequest& request) {
   return suppressions.Resolve(std::string(request.Parameter("token")), TokenPurpose::kUnsubscribe);
 }
@@ -108,15 +90,9 @@ ApiResponse RecordUnsubscribe(Suppressions& suppressions, const PolicyHolder& po
   const absl::StatusOr<ResolvedToken> resolved = ResolveLink(suppressions, request);
   if (!resolved.ok()) return TokenProblem(resolved.status());
   if (auto problem = CheckOneClickBody(request)) return *std::move(problem);
-  command::Feedback feedback;
+  command::Feedback feedback = FeedbackAbout(*resolved);
   feedback.set_kind(command::Feedback::UNSUBSCRIBE);
   feedback.set_suppress(true);
-  feedback.set_queue_id(resolved->token.queue_id.ToString());
-  feedback.set_address_hash(resolved->token.address_hash);
-  feedback.set_address(resolved->token.address);
-  feedback.set_user(resolved->origin.owner);
-  feedback.set_stream(resolved->origin.stream);
-  feedback.set_mailing(resolved->origin.mailing);
   if (const absl::Status recorded = record(feedback, request.deadline); !recorded.ok()) {
     return ProblemOf(absl::UnavailableError(recorded.message()));
   }
@@ -127,13 +103,30 @@ ApiResponse RecordUnsubscribe(Suppressions& suppressions, const PolicyHolder& po
 
 }  // namespace
 
+ApiResponse LinkProblemPage(const ApiProblem& problem) {
+  if (problem.status == 404) {
+    return UnsubscribePage(404, kInvalidLinkTitle,
+                           "<p>Check that the whole link was copied from the message.</p>");
+  }
+  if (problem.status >= 500 || problem.status == 429) {
+    return UnsubscribePage(problem.status, "Please try again later",
+                           "<p>Your request could not be recorded at the moment.</p>");
+  }
+  return UnsubscribePage(problem.status, "This request is not valid",
+                         "<p>Open the link in the message again, and press the button.</p>");
+}
+
+ApiProblem TokenProblem(const absl::Status& status) {
+  return ProblemOf(absl::IsNotFound(status) ? status : absl::UnavailableError(status.message()));
+}
+
 void AddUnsubscribeRoutes(ApiRouter& router, Suppressions& suppressions, const PolicyHolder& policy,
                           CommitFeedback record) {
   ApiRoute route{.method = "GET",
                  .path = format("{}{{token}}", kUnsubscribePath),
                  .scope = ApiScope::kPublic,
                  .body_bytes_max = 8 << 10,
-                 .format_problem = UnsubscribeProblem};
+                 .format_problem = LinkProblemPage};
   route.handler = [&suppressions, &policy](const ApiRequest& request) {
     return ShowUnsubscribeButton(suppressions, policy, request);
   };

@@ -11,6 +11,7 @@
 #include <functional>
 
 #include "base/status.h"
+#include "node/inbound/api/response.h"
 
 namespace holdfast::command {
 class Feedback;
@@ -30,5 +31,10 @@ using CommitFeedback = std::function<absl::Status(const command::Feedback&, absl
 
 void AddUnsubscribeRoutes(ApiRouter& router, Suppressions& suppressions, const PolicyHolder& policy,
                           CommitFeedback record);
+
+// For all links in mail. Recipients read the page, so it does not describe the cluster's state.
+ApiResponse LinkProblemPage(const ApiProblem& problem);
+// 404 if the token is certainly not valid, otherwise 503.
+ApiProblem TokenProblem(const absl::Status& status);
 
 }  // namespace holdfast::node

@@ -58,6 +58,8 @@ enum class Feature : uint32_t {
 
   kAdaptiveLimits = 6,   // Extra attempts, Beat.receiver_usage, and default ceilings per address.
   kProviderBinding = 6,  // Recipient.providers.
+  kStoredTemplates = 6,
+  kTracking = 6,  // Opens and clicks.
 };
 
 constexpr uint32_t LevelOf(Feature feature) { return static_cast<uint32_t>(feature); }

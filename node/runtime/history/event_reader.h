@@ -31,8 +31,8 @@ class History;
 
 inline constexpr size_t kEventPageMax = 1000;
 
-// An empty filter matches all events except those about automatic actions and dead letters, which
-// `types` must name.
+// An empty filter matches all events except opens, clicks, and those about automatic actions and
+// dead letters, which `types` must name.
 struct EventFilter {
   std::optional<std::string> user = std::nullopt;  // Only this user's mail.
   std::vector<std::string> types = {};

@@ -113,6 +113,7 @@ void SetFeedback(const command::Feedback& feedback, MailEvent& event) {
   event.set_late(feedback.kind() == command::Feedback::BOUNCE ||
                  feedback.kind() == command::Feedback::DELAY);
   event.set_suppresses(feedback.suppress());
+  event.set_url(feedback.url());
 }
 
 void SetReply(const queue::Reply& reply, MailEvent& event) {

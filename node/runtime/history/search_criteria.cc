@@ -58,10 +58,10 @@ absl::Time RequestedTime(const google::protobuf::Timestamp& time) {
 }
 
 absl::Status CheckOutcome(const std::string& outcome) {
-  const std::vector<std::string> names = {
-      "accepted",   "queued",       "deferred", "held",        "quarantined",
-      "delivered",  "bounced",      "expired",  "suppressed",  "removed",
-      "complained", "unsubscribed", "rejected", "login_failed"};
+  const std::vector<std::string> names = {"accepted",    "queued",    "deferred",   "held",
+                                          "quarantined", "delivered", "bounced",    "expired",
+                                          "suppressed",  "removed",   "complained", "unsubscribed",
+                                          "opened",      "clicked",   "rejected",   "login_failed"};
   if (outcome.empty() || std::ranges::find(names, outcome) != names.end()) return absl::OkStatus();
   return UnknownSearchName("status", outcome, names);
 }

@@ -194,6 +194,8 @@ std::string CanonicalOutcome(std::string_view typed) {
       {"quarantine", "quarantined"},
       {"complaints", "complained"},
       {"unsubscribes", "unsubscribed"},
+      {"opens", "opened"},
+      {"clicks", "clicked"},
   });
   std::string word = absl::StrReplaceAll(smtp::ToLowerAscii(typed), {{"-", "_"}, {" ", "_"}});
   for (const auto& [synonym, outcome] : kSynonyms) {

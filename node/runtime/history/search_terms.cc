@@ -151,7 +151,8 @@ bool IsFinal(std::string_view type) {
 
 bool IsFeedback(const admin::MailEvent& event) {
   const std::string_view type = event.type();
-  return event.late() || type == "complained" || type == "unsubscribed" || type == "unclassified";
+  return event.late() || type == "complained" || type == "unsubscribed" || type == "unclassified" ||
+         type == "opened" || type == "clicked";
 }
 
 uint64_t Term::Hash() const {

@@ -101,6 +101,7 @@ void AddTracedEvents(std::vector<admin::MailEvent> events, size_t events_max,
     if (remaining > events_max && event.type() == "deferred") {
       --remaining;
     } else if (std::cmp_less(traced->events_size(), events_max)) {
+      event.clear_url();
       *traced->add_events() = std::move(event);
     }
   }

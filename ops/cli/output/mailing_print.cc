@@ -97,6 +97,9 @@ void PrintMailing(const admin::Mailing& mailing, std::ostream& out) {
   line("stream", mailing.stream());
   line("from", mailing.from());
   line("subject", mailing.subject());
+  std::string tracking = mailing.tracks_opens() ? "opens" : "";
+  if (mailing.tracks_clicks()) tracking += tracking.empty() ? "clicks" : " and clicks";
+  line("tracking", tracking);
   line("created", TimeText(mailing.created()));
   if (mailing.has_start_at()) line("start", TimeText(mailing.start_at()));
   if (mailing.has_not_after()) line("not after", TimeText(mailing.not_after()));
@@ -122,7 +125,9 @@ std::string MailingCountsText(const admin::MailingCounts& counts) {
       {counts.waiting(), "waiting"},       {counts.delivered(), "delivered"},
       {counts.bounced(), "bounced"},       {counts.expired(), "expired"},
       {counts.suppressed(), "suppressed"}, {counts.cancelled(), "cancelled"}};
-  const std::pair<uint32_t, const char*> reports[] = {{counts.late_bounces(), "late bounce"},
+  const std::pair<uint32_t, const char*> reports[] = {{counts.opens(), "open"},
+                                                      {counts.clicks(), "click"},
+                                                      {counts.late_bounces(), "late bounce"},
                                                       {counts.complaints(), "complaint"},
                                                       {counts.unsubscribes(), "unsubscribe"}};
   std::vector<std::string> parts;

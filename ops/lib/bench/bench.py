@@ -36,6 +36,7 @@ import bench_rows
 import bench_search
 import bench_store
 import bench_suppression
+import bench_tracking
 import bench_wear
 import bench_webhook
 import cases
@@ -58,7 +59,7 @@ OPTIONS = {
     "seed": "of the first list",
     "jobs": "runs at the same time",
     "crashes": "kills of a node that is delivering a backlog",
-    "rate": "messages a second",
+    "rate": "messages or requests a second",
     "seconds": "each run",
     "queued": "messages",
     "mbit": "each node's uplink, in Mbit/s",
@@ -126,6 +127,8 @@ MEASUREMENTS = {
                                {"nodes": 3, "addresses": 10_000_000}),
     "webhook": Measurement(bench_webhook, "events a second for a handler that takes 50 ms",
                            {"nodes": 3, "messages": 3000, "runs": 3}),
+    "tracking": Measurement(bench_tracking, "latency of mail and of unsubscribes beside 1,000 opens and clicks a second",
+                            {"nodes": 3, "rate": 1000, "recipients": 7500, "seconds": 5, "runs": 3}, PROGRAMS[:2]),
     "mailing": Measurement(bench_mailing, "time to accept a mailing and to deliver its first message; disk and memory",
                            {"nodes": 3, "recipients": 1_000_000, "bytes": 51_200}),
     "search": Measurement(bench_search, "time and completeness of searches in the message history",

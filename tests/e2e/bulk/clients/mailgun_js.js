@@ -1,5 +1,5 @@
 // Calls mailgun.js as standard input says: [["messages.create", domain, fields], ...]. Prints a result or an error for each.
-// "events.all" pages as Ghost does, and "suppressions.all" follows the pages of a list.
+// "events.all" pages as Ghost does, and "suppressions.all" and "templates.all" follow the pages of a list.
 const Mailgun = require("mailgun.js");
 const client = new Mailgun(require("form-data")).client({
   username: "api", key: process.env.API_KEY, url: new URL(`${process.env.API_URL}/v3`).origin,
@@ -17,7 +17,8 @@ function call(name, ...rest) {
   if (name === "events.all") return allPages((options) => client.events.get(rest[0], options), rest[1]);
   if (name === "suppressions.all") return allPages(({ page }) => client.suppressions.list(rest[0], rest[1], page ? { page } : rest[2]), {});
   const [group, method] = name.split(".");
-  return client[group][method](...rest);
+  if (name === "templates.all") return allPages((options) => client.domains.domainTemplates.list(rest[0], options.page ? { page: options.page } : options), rest[1]);
+  return (group === "templates" ? client.domains.domainTemplates : client[group])[method](...rest);
 }
 
 (async () => {

@@ -18,6 +18,8 @@ const TONES: Record<string, Tone> = {
   accepted: "info",
   redelivered: "well",
   delivered: "well",
+  opened: "well",
+  clicked: "well",
 };
 const ORDER = Object.keys(TONES);
 

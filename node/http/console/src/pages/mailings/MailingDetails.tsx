@@ -110,6 +110,12 @@ function Figures({ mailing }: { mailing: Mailing }) {
           href={here({ tab: "failures" })}
         />
         <Figure label="Waiting" {...share(counts.waiting)} href={mail("queued")} />
+        {(mailing.tracksOpens || counts.opens > 0) && (
+          <Figure label="Opens" {...share(counts.opens)} href={mail("opened")} />
+        )}
+        {(mailing.tracksClicks || counts.clicks > 0) && (
+          <Figure label="Clicks" {...share(counts.clicks)} href={mail("clicked")} />
+        )}
         <Figure label="Unsubscribes" {...share(counts.unsubscribes)} href={mail("unsubscribed")} />
         <Figure label="Complaints" {...share(counts.complaints)} href={mail("complained")} />
       </div>

@@ -13,6 +13,8 @@ const STATUSES = [
   "expired",
   "suppressed",
   "removed",
+  "opened",
+  "clicked",
   "complained",
   "unsubscribed",
   "rejected",

@@ -78,6 +78,20 @@ export default function NewMailingPage() {
               {...bind("startAt")}
             />
             <Field label="Give up at" type="datetime-local" {...bind("notAfter")} />
+            <Field
+              label="Track opens"
+              type="checkbox"
+              half
+              value={draft.trackOpens ?? false}
+              onChange={(trackOpens: boolean) => edit({ trackOpens })}
+            />
+            <Field
+              label="Track clicks"
+              type="checkbox"
+              half
+              value={draft.trackClicks ?? false}
+              onChange={(trackClicks: boolean) => edit({ trackClicks })}
+            />
           </div>
         </Card>
       </form>

@@ -20,6 +20,8 @@ export type TextField = keyof typeof TEXTS;
 
 export interface Draft extends Record<TextField, string> {
   list?: ChosenFile;
+  trackOpens?: boolean;
+  trackClicks?: boolean;
 }
 
 /** The draft outlives the page. */
@@ -28,9 +30,12 @@ export const edit = (changes: Partial<Draft>) => drafts.set({ ...drafts.get(), .
 export const discard = () => drafts.set(TEXTS);
 addEventListener("beforeunload", (event) => drafts.get() !== TEXTS && event.preventDefault());
 
-export function requestOf({ name, user, stream, from, replyTo, subject, html, text }: Draft) {
+export function requestOf(draft: Draft) {
+  const { name, user, stream, from, replyTo, subject, html, text, trackOpens, trackClicks } = draft;
   return {
     name,
+    trackOpens,
+    trackClicks,
     user: user.trim(),
     stream: stream.trim(),
     content: { from, replyTo, subject, html, text },
@@ -58,6 +63,8 @@ export function commandOf(draft: Draft, more: Record<string, string | boolean>) 
     name,
     user,
     stream,
+    "track-opens": draft.trackOpens,
+    "track-clicks": draft.trackClicks,
     at: isoTime(startAt),
     "not-after": isoTime(notAfter),
     ...more,

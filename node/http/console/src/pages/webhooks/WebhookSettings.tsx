@@ -14,7 +14,7 @@ export const FORMATS: Record<string, string> = {
   listmonk: "listmonk",
 };
 
-/** As in node/runtime/history/event_reader.cc. */
+/** As in node/objects/webhook_checks.cc. */
 const EVENT_TYPES = {
   accepted: "Accepted",
   delivered: "Delivered",
@@ -34,6 +34,8 @@ const EVENT_TYPES = {
   unreported: "Unreported failure",
   evicted: "Evicted copy",
   digest: "Digest",
+  opened: "Opened",
+  clicked: "Clicked",
 };
 
 export const LISTMONK_SECRET = {

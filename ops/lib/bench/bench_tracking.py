@@ -1,0 +1,120 @@
+"""How much opens and clicks delay mail and unsubscribe requests.
+
+A tracked mailing of --recipients is delivered first. Each run then measures --seconds without requests, and as long
+with --rate requests a second for its images and links. Each request has its own connection, without TLS, and is the
+first of its recipient as long as there are enough. Meanwhile messages and unsubscribe requests alternate. A message is
+timed from its request to its arrival at the receiver.
+"""
+
+import argparse
+import concurrent.futures
+import itertools
+import quopri
+import re
+import socket
+import statistics
+import sys
+import time
+from collections.abc import Iterator
+
+import bulk_world
+import cases
+import sink
+
+POLICY = 'streams { name: "bulk" unsubscribe_url: "http://localhost" allow_tracking: true }'
+HTML = '<a href="https://shop.example/offers?utm_source=newsletter&amp;reader={{email}}">Offers</a> {{unsubscribe_url}}'
+PROBE_SECONDS = 0.02
+CLIENT_THREADS = 4
+DELIVERY_SECONDS = 1800
+
+
+def request_all(ports: list[int], paths: list[str], rate: float) -> float:
+    """Returns the requests a second that it reached."""
+    begin = time.monotonic()
+
+    def request(number: int) -> None:
+        time.sleep(max(0.0, begin + number / rate - time.monotonic()))
+        with socket.create_connection(("127.0.0.1", ports[number % len(ports)])) as client:
+            client.sendall(f"GET {paths[number]} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+            cases.expect(client.recv(4096)[9:12] in (b"200", b"302"), "a request was refused")
+
+    def request_part(first: int) -> None:
+        for number in range(first, len(paths), CLIENT_THREADS):
+            request(number)
+
+    with concurrent.futures.ThreadPoolExecutor(CLIENT_THREADS) as threads:
+        list(threads.map(request_part, range(CLIENT_THREADS)))
+    return len(paths) / (time.monotonic() - begin)
+
+
+def deliver_mailing(world: bulk_world.World, recipients: int) -> str:
+    """Returns the text of all its messages."""
+    for first in range(0, recipients, 10_000):
+        people = [f"reader{number}@people.test" for number in range(first, min(recipients, first + 10_000))]
+        mailing = {"from": bulk_world.SENDER, "subject": "News", "html": HTML, "recipients": people, "summary": False,
+                   "track_opens": True, "track_clicks": True}
+        cases.expect_equal(world.request("POST", "/v1/mailings", mailing).status, 202, "the mailing")
+    cases.wait_until(lambda: world.sink.counts()["accepted"] >= recipients, DELIVERY_SECONDS, "its delivery", poll=1)
+    return "".join(quopri.decodestring(one.content.partition(b"\r\n\r\n")[2]).decode() for one in world.sink.records())
+
+
+def probe(world: bulk_world.World, links: Iterator[str], seconds: float) -> tuple[list[float], list[float]]:
+    """The seconds that each message and each unsubscribe request took."""
+    sent: dict[str, float] = {}
+    unsubscribes = []
+    end = time.monotonic() + seconds
+    for node in itertools.takewhile(lambda _: time.monotonic() < end, itertools.cycle(world.nodes)):
+        address = f"reset{time.monotonic_ns()}@people.test"
+        sent[address] = time.monotonic()
+        message = {"from": bulk_world.SENDER, "to": address, "subject": "Password reset", "text": "Use this link."}
+        cases.expect_equal(world.request("POST", "/v1/messages", message, node=node).status, 202, "a message")
+        time.sleep(PROBE_SECONDS)
+        begin = time.monotonic()
+        answer = world.request("POST", next(links), b"List-Unsubscribe=One-Click", "", node,
+                               {"Content-Type": "application/x-www-form-urlencoded"})
+        unsubscribes.append(time.monotonic() - begin)
+        cases.expect_equal(answer.status, 200, "an unsubscribe request")
+        time.sleep(PROBE_SECONDS)
+
+    def arrivals() -> list[float]:
+        return [one.at - sent[one.recipients[0]] for one in world.sink.records() if one.recipients[0] in sent]
+
+    cases.wait_until(lambda: len(arrivals()) >= len(sent), DELIVERY_SECONDS, "all messages", poll=0.5)
+    return arrivals(), unsubscribes
+
+
+def total(world: bulk_world.World, metric: str) -> int:
+    return int(sum(node.metric(metric) for node in world.nodes))
+
+
+def run(options: argparse.Namespace, machine: str) -> int:
+    print(f"machine: {machine}", flush=True)
+    times: dict[str, list[list[float]]] = {"message": [[], []], "unsubscribe": [[], []]}
+    with concurrent.futures.ProcessPoolExecutor(1) as browsers, \
+            bulk_world.World(options.nodes, POLICY, sink.SinkOptions(), defaults=True) as world:
+        text = deliver_mailing(world, options.recipients)
+        paths = itertools.cycle(re.findall(r"/track/\w+/\w+", text))
+        links = itertools.cycle(re.findall(r"/unsubscribe/\w+", text))
+        ports = [node.api_port for node in world.nodes]
+        rates = []
+        for _ in range(options.runs):
+            cases.wait_until(lambda: total(world, "holdfast_tracking_waiting") == 0, DELIVERY_SECONDS, "all counted")
+            quiet = probe(world, links, options.seconds)
+            load = browsers.submit(request_all, ports, list(itertools.islice(paths, options.rate * options.seconds)),
+                                   options.rate)
+            busy = probe(world, links, options.seconds)
+            rates.append(load.result())
+            for (without, beside), new_without, new_beside in zip(times.values(), quiet, busy):
+                without += new_without
+                beside += new_beside
+        dropped = total(world, "holdfast_tracking_dropped_total")
+    print(f"{statistics.median(rates):,.0f} requests a second; {dropped} were not counted")
+    print(f"{'median, ms':12}{'without':>9}{'beside':>9}{'ratio':>7}")
+    for name, samples in times.items():
+        before, after = (1000 * statistics.median(one) for one in samples)
+        print(f"{name:12}{before:9.1f}{after:9.1f}{after / before:7.2f}")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit("see ops/dev bench tracking --help")
