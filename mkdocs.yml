@@ -20,6 +20,7 @@ nav:
       - Features: features.md
       - Guarantees: guarantees.md
       - Limitations: limitations.md
+      - Security: security.md
       - Performance: performance.md
   - Getting started:
       - First steps: first-steps.md
@@ -29,12 +30,10 @@ nav:
       - Migrating from Postfix: guides/from-postfix.md
   - Relaying:
       - Smarthost: guides/smarthost.md
-      - Highly available smarthost: guides/smarthost-pair.md
       - Rate limits and throttling: guides/rate-limits.md
       - Bounces and DSNs: guides/bounces.md
       - Refused mail and automatic pauses: guides/refused-mail.md
       - SMTP AUTH and users: guides/users.md
-      - Nodemailer: guides/nodemailer.md
       - sendmail: guides/sendmail.md
       - Relaying through a provider: guides/providers.md
       - Rules and a fallback relay: guides/rules.md

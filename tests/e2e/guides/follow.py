@@ -17,7 +17,7 @@ import harness
 import netns
 from guide_site import QUEUE_ID, Place, keep_promise, make_room, swaks
 
-# smarthost-pair is followed by grow.py, and the guides for a backup MX by backup_mx.py.
+# cluster.md is followed by grow.py, and the guides for a backup MX by backup_mx.py.
 GUIDES = {"smarthost": {"relay.example.com": "192.0.2.10"}, "bulk-relay": {"out.example.com": "192.0.2.30"},
           "streams": {"out.example.com": "192.0.2.30"}}
 

@@ -1,4 +1,4 @@
-"""One node becomes three while mail flows, by the commands of docs/guides/smarthost-pair.md.
+"""One node becomes three while mail flows, by the commands of docs/guides/cluster.md.
 
 Twenty messages a second during the whole of it, and each new machine is killed once while it learns. Two nodes never
 vote: they would be worse than one.
@@ -25,7 +25,16 @@ import netns
 import tools
 from cases import expect, expect_equal, wait_until
 
-PAGE = harness.ROOT / "docs/guides/smarthost-pair.md"
+PAGE = harness.ROOT / "docs/guides/cluster.md"
+# The node that the page begins with, and a route that the new nodes must learn.
+SETUP = guide_module.block(PAGE.with_name("smarthost.md"), "holdfast setup").replace("relay.", "relay1.")
+ROUTE = """holdfast policy show > policy.textproto
+echo 'routes { destination: "example.com" next_hop: "[192.0.2.20]" }' >> policy.textproto
+holdfast policy apply policy.textproto"""
+PROMISES = [guide_module.Promise("192.0.2.50", "someone@elsewhere.example", goes_to="mx.elsewhere.example"),
+            guide_module.Promise("192.0.2.50", "alice@example.com", goes_to="192.0.2.20"),
+            guide_module.Promise("198.51.100.9", "alice@example.com", refused="550 5.7.1"),
+            guide_module.Promise("198.51.100.9", "postmaster", goes_to="192.0.2.20")]
 ADDRESSES = {"relay1": "192.0.2.11", "relay2": "192.0.2.12", "relay3": "192.0.2.13"}
 # "On relay2:" ends the paragraph above what is said there.
 STEP = re.compile(r"On (relay\d):\n\n```\n(.*?)```", re.S)
@@ -88,7 +97,7 @@ class Growth:
         self.place = place
         self.load: Load | None = None
         self.restarted = (0.0, 0.0)  # When relay1 was away.
-        self.steps: dict[str, list[str]] = {}
+        self.steps = {"relay1": [SETUP, ROUTE]}
         for name, commands in STEP.findall(PAGE.read_text()):
             self.steps.setdefault(name, []).append(commands)
 
@@ -252,7 +261,7 @@ class Growth:
 
 
 def follow_the_page(counter: cases.Cases) -> None:
-    page = guide_module.read(PAGE)
+    page = guide_module.Guide(PAGE.stem, {}, [], {}, PROMISES)
     hosts = {f"{name}.example.com": address for name, address in ADDRESSES.items()}
     with guide_site.Place(hosts, page, World) as place:
         tools.must("ip", "addr", "add", "192.0.2.50/32", "dev", "lo")

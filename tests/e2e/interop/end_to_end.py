@@ -68,11 +68,11 @@ class Reader:
 
     def send_by_nodemailer(self, port: int, password: str, recipient: str, starttls: bool = False,
                            codes: tuple[int, ...] = (0,)) -> str:
-        program = block("nodemailer", "createTransport", {'"relay.example.com"': '"127.0.0.1"',
-                                                          "you@example.com": recipient})
+        program = block("users", "createTransport", {'"relay.example.com"': '"127.0.0.1"',
+                                                     "you@example.com": recipient})
         if starttls:
-            other = re.search(r"write `(.+?)` in place of `(.+?)`", (PAGES / "nodemailer.md").read_text())
-            expect(other, "nodemailer.md says nothing of STARTTLS")
+            other = re.search(r"write `(.+?)` in place of `(.+?)`", (PAGES / "users.md").read_text())
+            expect(other, "users.md says nothing of STARTTLS")
             program = put_in(program, {other.group(2): other.group(1)})
         (self.folder / "send.js").write_text(put_in(program, {f"port: {587 if starttls else 465}": f"port: {port}"}))
         in_nodemailer.save_scram(self.folder)
@@ -197,7 +197,7 @@ def pretend(listener: socket.socket, offers: str, nonce: str, verdict: str, hear
 
 
 def a_pretender_gets_nothing(offers: str, nonce: str, verdict: str, complaint: str) -> None:
-    """No password and no mail, from the program of nodemailer.md."""
+    """No password and no mail, from the Nodemailer program of users.md."""
     heard: list[str] = []
     with new_reader() as reader, \
             reader.tls.wrap_socket(socket.create_server(("127.0.0.1", 0)), server_side=True) as listener:

@@ -16,7 +16,7 @@ MECHANISMS = ("PLAIN", "LOGIN", "SCRAM-SHA-256")
 def save_scram(folder: pathlib.Path) -> pathlib.Path:
     """nodemailer has no SCRAM of its own: this is the one that the guide shows."""
     file = folder / "scram.js"
-    file.write_text(guide.block(harness.ROOT / "docs/guides/nodemailer.md", "module.exports"))
+    file.write_text(guide.block(harness.ROOT / "docs/guides/users.md", "module.exports"))
     return file
 
 

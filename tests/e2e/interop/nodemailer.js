@@ -1,5 +1,5 @@
 // Sends one message by nodemailer: in_nodemailer.py writes what to do to the standard input, and reads what came of it.
-// The argument is the file scram.js of docs/guides/nodemailer.md.
+// The argument is the file scram.js of docs/guides/users.md.
 "use strict";
 const nodemailer = require("nodemailer");
 
