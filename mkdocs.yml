@@ -49,6 +49,7 @@ nav:
   - Bulk mail:
       - Mailings: guides/mailings.md
       - Templates: guides/templates.md
+      - Stored templates, opens and clicks: guides/templates-and-tracking.md
       - HTTP API: guides/http-api.md
       - Mailgun and SendGrid clients: guides/mailgun-sendgrid.md
       - Campaign software: guides/campaign-software.md
