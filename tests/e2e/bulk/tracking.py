@@ -251,6 +251,25 @@ def events_go_only_to_those_who_name_them(world):
     expect("exact=" not in world.node.cli("trace", queue_id, "--output", "json").stdout, "a viewer sees the link")
 
 
+def the_console_shows_the_counters_and_leads_to_the_recipients(world):
+    mailing = send_mailing(world, ["silent@people.test", "active@people.test"], **TRACKED)
+    for path in paths_of(world, "active@people.test"):
+        fetch(world, path)
+    wait_counted(world)
+    token = world.node.cli_json("admin", "add", "anna", "--role", "operator")["invitation"]["token"]
+    accept = {"method": "POST", "headers": {"content-type": "application/json", "connect-protocol-version": "1"},
+              "body": json.dumps({"token": token, "password": "a long password for Anna"})}
+    with browser.Browser() as chromium:
+        page = chromium.open(f"http://127.0.0.1:{world.node.http_port}/#/mailings?id={mailing['mailing']['id']}")
+        expect(page.eval(f"fetch('rpc/holdfast.admin.Sessions/InvitationAccept', {json.dumps(accept)})"
+                         ".then((answer) => answer.ok)"), "the login")
+        page.reload()
+        page.wait(r"/Opens\s+1\b.*Clicks\s+1\b/is.test(document.body.innerText)")
+        page.eval("document.querySelector('a[href*=clicked]').click()")
+        page.wait("document.body.innerText.includes('active@people.test')")
+        expect("silent@" not in page.text(), "the search finds a recipient who has not clicked")
+
+
 def the_operator_can_withdraw_it(world):
     (world.folder / "news.html").write_text(f'<a href="{html.escape(world.shop.url)}">x</a>')
     mailing = mailings.send(world, mailings.list_of(["cli@people.test"]), "News", "--html",
@@ -268,7 +287,7 @@ def main():
     with tracking_world() as world:
         for case in (only_the_first_request_with_a_valid_token_counts, unsubscribe_links_marked_links_and_text_stay,
                      copies_redirects_and_finished_messages_are_not_tracked, events_go_only_to_those_who_name_them,
-                     the_operator_can_withdraw_it):
+                     the_console_shows_the_counters_and_leads_to_the_recipients, the_operator_can_withdraw_it):
             counter.run(case.__name__.replace("_", " "), case, world)
     for case in (counters_equal_what_the_browser_did_through_a_crash, links_work_without_a_quorum_and_after_a_restore):
         counter.run(case.__name__.replace("_", " "), case)

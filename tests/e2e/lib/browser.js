@@ -46,6 +46,7 @@ const verbs = {
     }
   },
   press: (_, { number, key }) => pages[number].page.keyboard.press(key),
+  reload: async (_, { number }) => void (await pages[number].page.reload()),
   dark: (_, { number, is }) => pages[number].page.emulateMedia({ colorScheme: is ? "dark" : "light" }),
   seen: async (_, { number }) => pages[number].seen,
   picture: async (_, { number, path, height }) => {

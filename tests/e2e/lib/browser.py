@@ -44,6 +44,9 @@ class Page:
     def press(self, key: str) -> None:
         self._ask("press", key=key)
 
+    def reload(self) -> None:
+        self._ask("reload")
+
     def dark(self, dark: bool) -> None:
         """Whether the reader's system is dark."""
         self._ask("dark", **{"is": dark})
