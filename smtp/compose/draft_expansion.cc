@@ -5,8 +5,29 @@
 #include "base/text.h"
 #include "smtp/compose/mustache.h"
 #include "smtp/compose/variables.h"
+#include "smtp/protocol/address.h"
 
 namespace holdfast::smtp {
+namespace {
+
+void AddUnsubscribeTargets(std::string_view members, size_t depth_left,
+                           UnsubscribeTargets& targets) {
+  while (const std::optional<Member> member = TakeMember(members)) {
+    if (member->value.kind == ValueKind::kObject && depth_left > 0) {
+      AddUnsubscribeTargets(member->value.bytes, depth_left - 1, targets);
+    } else if (ToLowerAscii(member->name).find("unsubscribe") != std::string::npos) {
+      targets.insert(LinkTarget(member->value.bytes));
+    }
+  }
+}
+
+}  // namespace
+
+UnsubscribeTargets UnsubscribeTargetsIn(std::string_view variables) {
+  UnsubscribeTargets targets;
+  AddUnsubscribeTargets(TakeValue(variables).value_or(Value()).bytes, kSectionDepthMax, targets);
+  return targets;
+}
 
 absl::Status ExpandDraft(Draft& draft, const TemplateOptions& options, std::string_view variables) {
   VariablesWriter writer;

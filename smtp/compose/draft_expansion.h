@@ -1,6 +1,6 @@
 // smtp/compose/draft_expansion.h
 // Fills in the variables of a single message, as MessageTemplate does for those of a mailing.
-// Threads: pure function.
+// Threads: pure functions.
 // Limits:  kExpandedTextBytesMax for all texts together, and those of mustache.h.
 #pragma once
 
@@ -16,5 +16,8 @@ namespace holdfast::smtp {
 // the form of variables.h. `email` and `name` are built in if To has one address.
 // Errors: kInvalidArgument, "html: line 12: ..."; see DraftErrorPointer().
 absl::Status ExpandDraft(Draft& draft, const TemplateOptions& options, std::string_view variables);
+
+// The URLs in variables, also of nested objects, that have "unsubscribe" in their name.
+UnsubscribeTargets UnsubscribeTargetsIn(std::string_view variables);
 
 }  // namespace holdfast::smtp

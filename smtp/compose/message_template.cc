@@ -6,6 +6,7 @@
 
 #include "base/crc32c.h"
 #include "base/utf8.h"
+#include "smtp/compose/draft_expansion.h"
 #include "smtp/compose/field_values.h"
 #include "smtp/compose/header_writer.h"
 #include "smtp/compose/mime_writer.h"
@@ -322,13 +323,9 @@ class MessageRenderer {
   }
 
  private:
-  void Track(MessageParts& parts) {
+  void Track(MessageParts& parts) const {
     UnsubscribeTargets unsubscribe = ListUnsubscribeTargets(parts.header);
-    // The recipient's variables may have a URL of their own.
-    const Program variable = {{Instruction::kUnescaped, 1, 0, std::string(kUnsubscribeVariable)}};
-    if (std::string url; Run("text", variable, kFieldValueBytesMax, &url).ok()) {
-      unsubscribe.insert(LinkTarget(url));
-    }
+    unsubscribe.merge(UnsubscribeTargetsIn(recipient_.variables));
     if (parts.text) parts.text = TrackedText(*parts.text, recipient_.tracker, unsubscribe);
     if (parts.html) parts.html = TrackedHtml(*parts.html, recipient_.tracker, unsubscribe);
   }

@@ -202,7 +202,8 @@ class MustacheCompiler {
     }
     if (is_block) return AddBlock(content);
     if (sigil == '^') return Add(Instruction::kInverted, content);
-    return Add(content == "url" ? Instruction::kUrlSection : Instruction::kSection, content);
+    const bool encodes = content == "url" && options_.placeholders == nullptr;
+    return Add(encodes ? Instruction::kUrlSection : Instruction::kSection, content);
   }
 
   absl::Status AddBlock(std::string_view content) {
@@ -484,8 +485,12 @@ bool Evaluator::RunWithScope(size_t at, const Value& scope, const Position* posi
 void Evaluator::NoteMissing(const Instruction& tag) {
   std::string_view name = tag.text;
   while (SkipTagPrefix("../", name) || SkipTagPrefix("@root.", name)) continue;
-  if (options_.provider_dialect && name != kUnsubscribeVariable) return;
-  if (IsHandlebars(*program_) && FindInScopes(name, 0)) {
+  if (options_.provider_dialect && name != kUnsubscribeVariable) {
+    // SendGrid's own tags. Without a value, the recipient would have no way to unsubscribe.
+    if (name != "unsubscribe" && name != "unsubscribe_preferences") return;
+    Fail(tag, format("{} has no value; write {{{{unsubscribe_url}}}} for the unsubscribe link",
+                     Excerpt(name)));
+  } else if (IsHandlebars(*program_) && FindInScopes(name, 0)) {
     Fail(tag, format("the variable {} is missing in this item; for the recipient's, write "
                      "{{{{@root.{}}}}}",
                      Excerpt(tag.text), name));

@@ -50,10 +50,21 @@ std::optional<char> ReferencedCharacter(std::string_view name) {
   return static_cast<char>(code);
 }
 
+// Browsers know the names of the characters of Latin-1 also without a semicolon, as in "&copy".
+bool NeedsNoSemicolon(std::string_view name) {
+  constexpr std::string_view kAccents = " acute cedil circ grave ring slash tilde uml ";
+  constexpr std::string_view kOthers =
+      " aelig amp brvbar cent copy curren deg divide eth frac12 frac14 frac34 gt iexcl iquest "
+      "laquo lt macr micro middot nbsp not ordf ordm para plusmn pound quot raquo reg sect shy "
+      "sup1 sup2 sup3 szlig thorn times yen ";
+  const std::string word = format(" {} ", ToLowerAscii(name));
+  return kOthers.find(word) != kOthers.npos || kAccents.find(word) != kAccents.npos ||
+         (std::string_view("aceinouy").find(word[1]) != std::string_view::npos &&
+          kAccents.find(" " + word.substr(2)) != kAccents.npos);
+}
+
 // Decodes an attribute's value. nullopt: it may have a character reference that is not known here.
 std::optional<std::string> DecodedAttribute(std::string_view value) {
-  // The references that need no semicolon, such as &copy, have names of 2 to 6 characters.
-  constexpr size_t kLegacyNameBytesMax = 6;
   std::string decoded;
   for (size_t at = value.find('&'); at != value.npos; at = value.find('&')) {
     decoded += value.substr(0, at);
@@ -67,7 +78,7 @@ std::optional<std::string> DecodedAttribute(std::string_view value) {
       if (!character) return std::nullopt;
       decoded += *character;
       value.remove_prefix(end + 1);
-    } else if (end >= 2 && (is_number || (next != "=" && end <= kLegacyNameBytesMax))) {
+    } else if (end >= 2 && (is_number || (next != "=" && NeedsNoSemicolon(value.substr(0, end))))) {
       return std::nullopt;
     } else {
       decoded += '&';
@@ -122,7 +133,8 @@ struct HtmlTag {
   bool is_untracked = false;
 };
 
-// Finds tags as the tokenizer of the HTML standard does. Comments and raw text have none.
+// Finds tags as the tokenizer of the HTML standard does. Raw text has none. Nor have comments,
+// except for the conditional ones that Outlook shows.
 class HtmlTagScanner {
  public:
   explicit HtmlTagScanner(std::string_view html) : html_(html) {}
@@ -134,7 +146,7 @@ class HtmlTagScanner {
       if (!name.empty() && absl::ascii_isalpha(static_cast<unsigned char>(name.front()))) {
         return ReadTag();
       }
-      if (rest.starts_with("!--")) {
+      if (rest.starts_with("!--") && !BeginsWithWord(rest, "!--[if")) {
         at_ = html_.find("-->", at_ + 2);
       } else if (rest.starts_with('!') || rest.starts_with('?')) {
         at_ = html_.find('>', at_);
@@ -203,6 +215,11 @@ class HtmlTagScanner {
   size_t at_ = 0;
 };
 
+// Buttons for Outlook are VML shapes.
+bool IsLinkTag(std::string_view name) {
+  return name == "a" || name == "area" || name == "v:roundrect" || name == "v:rect";
+}
+
 std::string QuotedUrl(const std::string& url) {
   return format("\"{}\"", absl::StrReplaceAll(url, {{"&", "&amp;"}}));
 }
@@ -260,8 +277,8 @@ std::string TrackedHtml(std::string_view html, const Tracker& tracker,
   HtmlTagScanner scanner(html);
   while (const std::optional<HtmlTag> tag = scanner.Next()) {
     if (tag->name == "/body") body_end = replacer.PositionInResult(tag->begin);
-    const bool is_link = (tag->name == "a" || tag->name == "area") && !tag->is_untracked;
-    if (!tracker.wanted.clicks || !is_link || !tag->href) continue;
+    if (!tracker.wanted.clicks || !IsLinkTag(tag->name) || !tag->href || tag->is_untracked)
+      continue;
     const std::string url = replacer.UrlFor(DecodedAttribute(*tag->href).value_or(""));
     if (!url.empty()) replacer.Replace(tag->href_begin, tag->href_end, QuotedUrl(url));
   }

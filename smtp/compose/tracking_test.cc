@@ -31,6 +31,8 @@ TEST(TrackingTest, TheTargetIsWhatTheBrowserWouldRequest) {
   const std::pair<std::string_view, std::string_view> cases[] = {
       {R"("https://a.example/?a=1&amp;b=2")", "https://a.example/?a=1&amp;b=2"},
       {R"('https://a.example/?a=1&copy=2#top')", "https://a.example/?a=1&amp;copy=2#top"},
+      {"https://a.example/?a=1&utm_medium=m&ids[]=2&debug",
+       "https://a.example/?a=1&amp;utm_medium=m&amp;ids[]=2&amp;debug"},
       {"HTTP://a.example/x", "HTTP://a.example/x"},
       {"\" https://a.example/\n\ta b \"", "https://a.example/a%20b"},
       {R"("https&#58;&#x2F;/a.example/&#39;")", "https://a.example/'"},
@@ -48,7 +50,7 @@ TEST(TrackingTest, OtherLinksAndOtherTextStay) {
           R"x(<a href="javascript:go('https://a.example')"><a href="https:///x">)x",
           R"(<a href="https://a.example/leave"><a href="https://a.example/UnSubscribe?id=1">)",
           R"(<a disable-tracking=true href="https://a.example"><a href=http://a clicktracking="off">)",
-          R"(<a href="https://a.example/&copy;"><a href="https://a.example/?a&copy">)",
+          R"(<a href="https://a.example/&copy;"><a href="http://a?a&copy"><a href=http://a?&Uuml_>)",
           R"(<a href="https://a.example/&#252;"><a href="https://a.example/&#47x">)",
           R"(<link href="https://a.example"><img src="https://a.example" alt="<a href=http://a>">)",
           R"(<!-- <a href="https://a.example"> --><style><a href="https://a.example"></STYLE>)",
@@ -58,7 +60,9 @@ TEST(TrackingTest, OtherLinksAndOtherTextStay) {
   }
 }
 
-TEST(TrackingTest, LinksForOtherProgramsThanOutlookAreTracked) {
+TEST(TrackingTest, LinksForOutlookAndForOtherProgramsAreTracked) {
+  EXPECT_EQ(WithClicks("<!--[if mso]><v:roundrect href=http://a><![endif]-->"),
+            R"x(<!--[if mso]><v:roundrect href="T(http://a)"><![endif]-->)x");
   EXPECT_EQ(WithClicks("<!--[if !mso]><!--><a href=http://a href=http://b><!--<![endif]-->"),
             R"x(<!--[if !mso]><!--><a href="T(http://a)" href=http://b><!--<![endif]-->)x");
 }
@@ -141,6 +145,9 @@ TEST(ProviderDialectTest, AMailingAndASingleMessageReadItAlike) {
   EXPECT_EQ(MessageTemplate::Compile(draft, options)->Serialize()[3], 3);
   EXPECT_EQ(RenderedHtml(draft, options), expected);
   EXPECT_THAT(RenderedHtml(draft, {}), ::testing::HasSubstr("is missing"));
+  EXPECT_EQ(RenderedHtml(HtmlDraft("{{#url}}/{{/url}}{{^url}}none{{/url}}"), options), "none");
+  EXPECT_THAT(RenderedHtml(HtmlDraft("{{unsubscribe}}"), options),
+              ::testing::HasSubstr("no value"));
   draft.to = {{"", "a@people.example"}};
   ASSERT_TRUE(ExpandDraft(draft, options, TestVariables()).ok());
   EXPECT_EQ(draft.html, expected);

@@ -156,8 +156,11 @@ ApiResponse PostMailing(Mailings& mailings, const IdempotencyKeys& keys,
   admin::CreateMailingRequest create;
   // The key determines the mailing's id, so it needs no row of its own.
   if (claim) create.set_idempotency_key(Base64(claim->key));
+  MailingCaller caller = MailingCallerOf(request);
   std::optional<ApiProblem> no_template;
   const auto read = [&](const JsonField& root) {
+    if (claim && root["template"].present()) caller.request_digest = claim->digest;
+    create.set_draft(root["draft"].Flag());
     std::optional<StoredTemplate> stored;
     no_template = ReadTemplateMember(*root.value(), templates.LookupFor(request.user()), &stored);
     if (no_template) return;
@@ -174,7 +177,6 @@ ApiResponse PostMailing(Mailings& mailings, const IdempotencyKeys& keys,
     create.set_track_clicks(root["track_clicks"].Flag());
     ReadMailingRecipients(root["recipients"], create.mutable_recipients());
     ReadMailingSchedule(root, &create);
-    create.set_draft(root["draft"].Flag());
     create.set_skip_invalid(root["skip_invalid"].Flag());
     create.set_dry_run(root["dry_run"].Flag());
     create.set_no_summary(!root["summary"].Flag(true));
@@ -187,9 +189,11 @@ ApiResponse PostMailing(Mailings& mailings, const IdempotencyKeys& keys,
         static_cast<uint32_t>(largest.Integer(0, std::numeric_limits<int32_t>::max()).value_or(0)));
   };
   if (auto problem = ReadMailingBody(request, read)) return *std::move(problem);
-  if (no_template) return *std::move(no_template);
+  if (no_template && !claim) return *std::move(no_template);
   admin::MailingResponse response;
-  const absl::Status status = mailings.Create(MailingCallerOf(request), create, &response);
+  // Without its template the request has no content, so it succeeds only as a repeat.
+  const absl::Status status = mailings.Create(caller, create, &response);
+  if (no_template && absl::IsInvalidArgument(status)) return *std::move(no_template);
   const int stored_code = create.draft() ? 201 : 202;
   ApiResponse answer = MailingAnswer(create.dry_run() ? 200 : stored_code, status, response);
   if (status.ok() && response.has_mailing()) {

@@ -107,6 +107,9 @@ class MailingWrite {
 
   // Sets `definition_` from an earlier request with this id. Returns whether there was one.
   absl::StatusOr<bool> AdoptEarlier(const std::string& digest);
+  bool HasUploadLeft(const std::string& digest) const {
+    return response_.mailing().state() == "draft" && definition_.digest() == digest;
+  }
   void Define(const admin::CreateMailingRequest& request, const smtp::MessageTemplate& compiled,
               const admin::StartMailingRequest& start);
   absl::Status StoreAll(std::vector<StoredRecipients> batches, const std::string& digest);
@@ -125,6 +128,7 @@ class MailingWrite {
   MailingOwner owner_;
   command::MailingDefinition definition_;
   std::string template_;  // Serialized.
+  bool asks_for_draft_ = false;
 };
 
 absl::Status MailingWrite::CheckLevel() const {
@@ -270,7 +274,12 @@ absl::StatusOr<bool> MailingWrite::AdoptEarlier(const std::string& digest) {
   const absl::StatusOr<queue::MailingStatus> earlier = store_.Find(caller_, id_);
   if (absl::IsNotFound(earlier.status())) return false;
   HOLDFAST_RETURN_IF_ERROR(earlier.status());
-  if (earlier->definition.digest() != digest) return ReusedMailingKey();
+  const std::string& first = earlier->definition.digest();
+  // An interrupted upload cannot go on with other content.
+  const bool is_same_request = !caller_.request_digest.empty() &&
+                               first.starts_with(caller_.request_digest) &&
+                               (asks_for_draft_ || !IsDraft(*earlier));
+  if (first != digest && !is_same_request) return ReusedMailingKey();
   definition_ = earlier->definition;
   response_.set_repeated(true);
   *response_.mutable_mailing() = MailingSummary(*earlier, parts_.clock.Now());
@@ -370,7 +379,9 @@ absl::Status MailingWrite::Create(const admin::CreateMailingRequest& given,
     return absl::InvalidArgumentError("user: the name is not valid");
   }
   const bool has_key = !given.idempotency_key().empty() && !given.dry_run();
-  const std::string digest = MailingDigest(given);
+  const std::string digest =
+      MailingDigest(given).replace(0, caller_.request_digest.size(), caller_.request_digest);
+  asks_for_draft_ = given.draft();
   const std::string scope = UserIdScope(*parts_.records.Current(), user);
   HOLDFAST_ASSIGN_OR_RETURN(id_,
                             ParseMailingId(has_key ? HashedMailingId(scope, given.idempotency_key())
@@ -378,7 +389,7 @@ absl::Status MailingWrite::Create(const admin::CreateMailingRequest& given,
   if (has_key) {
     // A repeat gets its answer even if the limits or the time would refuse the request by now.
     HOLDFAST_ASSIGN_OR_RETURN(const bool is_repeat, AdoptEarlier(digest));
-    if (is_repeat && response_.mailing().state() != "draft") return absl::OkStatus();
+    if (is_repeat && !HasUploadLeft(digest)) return absl::OkStatus();
   }
   HOLDFAST_ASSIGN_OR_RETURN(const admin::CreateMailingRequest request,
                             WithoutControlHeaders(parts_, given));
@@ -439,7 +450,7 @@ absl::Status MailingWrite::StoreAll(std::vector<StoredRecipients> batches,
   if (absl::IsAlreadyExists(stored)) {
     // A concurrent request with the same key was first.
     HOLDFAST_RETURN_IF_ERROR(AdoptEarlier(digest).status());
-    if (response_.repeated() && response_.mailing().state() != "draft") return absl::OkStatus();
+    if (response_.repeated() && !HasUploadLeft(digest)) return absl::OkStatus();
     stored = store_.WriteTemplate(home, definition_, template_, caller_.deadline);
   }
   HOLDFAST_RETURN_IF_ERROR(stored);

@@ -41,6 +41,9 @@ struct MailingCaller {
   std::string actor;   // The operator's name, for the mailing's state.
   std::string client;  // The client's IP address, for the history; may be empty.
   absl::Time deadline;
+  // For Create(), if the content came from a stored template: 16 bytes that identify the request
+  // itself. A repeat then gets the first answer, even if the template has changed.
+  std::string request_digest = {};
 };
 
 struct MailingParts;  // In mailing_parts.h.

@@ -66,9 +66,11 @@ ApiResponse PutTemplate(TemplateStore& templates, const ApiRequest& request) {
     created = is_new;
     return absl::OkStatus();
   };
+  const std::string_view name = request.Parameter("name");
+  // SendGrid's ids begin so. A mistake is then found now, and not by each request that sends it.
+  const bool provider_dialect = name.starts_with("d-");
   const absl::StatusOr<StoredTemplate> stored =
-      templates.Change(request.user(), request.Parameter("name"), /*provider_dialect=*/false,
-                       replace, request.deadline);
+      templates.Change(request.user(), name, provider_dialect, replace, request.deadline);
   return TemplateAnswer(created ? 201 : 200, stored);
 }
 

@@ -111,6 +111,9 @@ boost::asio::awaitable<bool> ApiConnection::Serve() {
     exchange->response =
         parts_.service.Reauthorize(exchange->parser.head(), *exchange->route, &exchange->request);
   }
+  if (!exchange->response && exchange->route->is_link) {
+    exchange->response = exchange->route->handler(exchange->request);
+  }
   if (!exchange->response) {
     exchange->request.deadline = parts_.clock.Now() + kHandlerTimeout;
     auto start = [&parts = parts_, running = exchange.get()](auto done) {
@@ -214,7 +217,7 @@ boost::asio::awaitable<bool> ApiConnection::Respond(Exchange* exchange) {
   std::string().swap(exchange->request.body);  // An assignment would keep the buffer.
   exchange->memory.clear();
   const HttpRequestParser& parser = exchange->parser;
-  const bool closes = exchange->route != nullptr && exchange->route->closes_connection;
+  const bool closes = exchange->route != nullptr && exchange->route->is_link;
   const bool keep_alive = parser.done() && !parser.problem() && parser.head().keep_alive &&
                           !closes && !stopping_ && !over_limit_;
   ApiResponse response = WithProblemFormatted(*std::move(exchange->response), exchange->route);

@@ -34,6 +34,14 @@ ApiResponse MethodNotAllowed(const std::vector<const ApiRoute*>& routes) {
   return response;
 }
 
+ApiResponse QueuedAnswer(const SubmitResult& result) {
+  JsonWriter json;
+  json.BeginObject().Key("id").Text(result.queue_id).Key("message_id").Text(result.message_id);
+  ApiResponse response = ApiResponse::Json(202, json.End().Take());
+  if (result.repeated) response.headers.emplace_back("Idempotent-Replayed", "true");
+  return response;
+}
+
 }  // namespace
 
 ApiProblem BodyTooLarge(const ApiRoute& route) {
@@ -131,8 +139,19 @@ ApiResponse ApiService::GetOpenApi() {
 ApiResponse ApiService::PostMessage(const ApiRequest& request) {
   ApiMessage message;
   std::optional<ApiProblem> problem = keys_.ReadClaim(request, &message.idempotency);
-  if (!problem)
-    problem = ReadMessageRequest(request, &message, parts_.templates.LookupFor(request.user()));
+  if (problem) return *std::move(problem);
+  bool has_template = false;
+  problem = ReadMessageRequest(request, &message, [&](std::string_view name) {
+    has_template = true;
+    return parts_.templates.LookupFor(request.user())(name);
+  });
+  if (problem && has_template && message.idempotency) {
+    // The template may have changed since the first request. Without recipients, nothing is queued.
+    message.recipients.clear();
+    const SubmitResult first = Submit(request.client, std::move(message));
+    if (first.repeated) return QueuedAnswer(first);
+    return first.problem && first.problem->status >= 500 ? *first.problem : *problem;
+  }
   if (problem) return *std::move(problem);
   const absl::Status stream = ChooseStream(parts_.policy.Current()->settings(),
                                            {.stream = message.stream, .is_operator = true})
@@ -143,11 +162,7 @@ ApiResponse ApiService::PostMessage(const ApiRequest& request) {
     return InvalidField(request.MediaType() == "application/json" ? "/stream" : "stream",
                         std::string(Message(stream)));
   if (result.problem) return *result.problem;
-  JsonWriter json;
-  json.BeginObject().Key("id").Text(result.queue_id).Key("message_id").Text(result.message_id);
-  ApiResponse response = ApiResponse::Json(202, json.End().Take());
-  if (result.repeated) response.headers.emplace_back("Idempotent-Replayed", "true");
-  return response;
+  return QueuedAnswer(result);
 }
 
 SubmitResult ApiService::Submit(const smtp::ClientFacts& client, ApiMessage message) {

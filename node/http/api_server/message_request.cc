@@ -129,13 +129,12 @@ void ReadMessageOptions(const JsonField& root, absl::Time now, ApiMessage* messa
   }
 }
 
-absl::Status ApplyTemplate(const StoredTemplate& stored, const JsonField& variables,
+absl::Status ApplyTemplate(const StoredTemplate& stored, std::string_view variables,
                            smtp::Draft& draft) {
   HOLDFAST_RETURN_IF_ERROR(FillDraft(stored, draft));
   smtp::TemplateOptions options;
   options.allow_raw_html = stored.allow_raw_html();
-  return smtp::ExpandDraft(draft, options,
-                           variables.present() ? VariablesOf(*variables.value()) : "");
+  return smtp::ExpandDraft(draft, options, variables);
 }
 
 std::optional<ApiProblem> ReadJsonMessage(const ApiRequest& request, const TemplateLookup& lookup,
@@ -160,7 +159,9 @@ std::optional<ApiProblem> ReadJsonMessage(const ApiRequest& request, const Templ
     variables.Fail("must be an object, and needs a stored template");
   }
   if (stored && errors.empty()) {
-    const absl::Status applied = ApplyTemplate(*stored, variables, draft);
+    const std::string values = variables.present() ? VariablesOf(*variables.value()) : "";
+    message->unsubscribe_targets = smtp::UnsubscribeTargetsIn(values);
+    const absl::Status applied = ApplyTemplate(*stored, values, draft);
     if (!applied.ok()) return ProblemAtMember(applied);
   }
   message->tracking = {root["track_opens"].Flag(), root["track_clicks"].Flag()};

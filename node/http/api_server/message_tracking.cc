@@ -63,9 +63,13 @@ void AddTracking(const NodeEnv& env, SuppressionFrontend& suppression, SubmitPat
   message.queue_id = path.NextQueueId();
   const Token token = TokenFor(queue::QueueId::Parse(message.queue_id).value_or(queue::QueueId()),
                                *origin, message.recipients.front());
-  absl::StatusOr<std::string> content = smtp::Compose(
-      *draft, {},
-      {message.tracking, suppression.keys().TrackingUrls(stream->unsubscribe_url, token)});
+  const smtp::TrackingUrlOf signed_url =
+      suppression.keys().TrackingUrls(stream->unsubscribe_url, token);
+  const auto url_of = [&](std::string_view target) {
+    return !target.empty() && message.unsubscribe_targets.contains(target) ? ""
+                                                                           : signed_url(target);
+  };
+  absl::StatusOr<std::string> content = smtp::Compose(*draft, {}, {message.tracking, url_of});
   if (content.ok()) message.content = *std::move(content);
 }
 

@@ -183,6 +183,14 @@ TEST(SendGridTest, SubstitutesInReplyToButNotInCustomArguments) {
   EXPECT_EQ(message.metadata, R"({"genre":"rock-n-roll"})");
 }
 
+TEST(SendGridTest, TheTagForTheTrackingImageIsRemoved) {
+  const ApiMessage message =
+      SendGridMessageWith(R"("attachments": [{"content": "", "filename": "a"}],
+      "tracking_settings": {"open_tracking": {"enable": true, "substitution_tag": "t"}})");
+  ASSERT_TRUE(message.draft && message.tracking.opens);
+  EXPECT_EQ(message.draft->text, "");
+}
+
 TEST(SendGridTest, TheFileNameReplacesAnIncompleteAttachmentType) {
   const ApiMessage message = SendGridMessageWith(
       R"("attachments": [{"content": "", "filename": "a.png", "name": "a", "type": "png"}])");

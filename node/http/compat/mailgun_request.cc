@@ -146,6 +146,9 @@ class MailgunFormReader {
   absl::StatusOr<ProviderMail> Finish() {
     if (all_.to.empty()) return BadParameter("to", "the parameter is missing");
     if (!template_name_.empty()) HOLDFAST_RETURN_IF_ERROR(UseTemplate());
+    if (template_variables_ && !mail_.stored) {
+      return BadParameter("t:variables", "these are for a stored template; add `template`");
+    }
     if (mime_ ? !mail_.mime : mail_.draft.from.address.empty()) {
       return BadParameter(mime_ ? "message" : "from", "the parameter is missing");
     }

@@ -106,7 +106,7 @@ absl::StatusOr<std::string> MetadataOf(const ProviderMail& mail, const Personali
                     kMailingMetadataBytesMax >> 10);
 }
 
-// For a stored template: one object with the variables, and with the values of the placeholders.
+// One object with the variables, and with the values of the placeholders.
 absl::StatusOr<JsonValue> TemplateVariables(const ProviderMail& mail,
                                             const Personalization& version,
                                             Substituter& substituter) {
@@ -172,15 +172,13 @@ absl::Status SubstituteInDraft(Substituter& substituter, smtp::Draft& draft) {
 }
 
 absl::Status ExpandStoredTemplate(ProviderMail& mail, bool allow_raw_html,
-                                  Substituter& substituter) {
+                                  std::string_view variables) {
   const Personalization& version = mail.personalizations.front();
   smtp::TemplateOptions options;
   options.allow_raw_html = allow_raw_html;
   options.provider_dialect = true;
   for (const auto& one : version.substitutions) options.placeholders.push_back(one.first);
-  HOLDFAST_ASSIGN_OR_RETURN(const JsonValue variables,
-                            TemplateVariables(mail, version, substituter));
-  return smtp::ExpandDraft(mail.draft, options, VariablesOf(variables));
+  return smtp::ExpandDraft(mail.draft, options, variables);
 }
 
 absl::Status ComposeInto(ProviderMail& mail, Substituter& substituter, ApiMessage* message) {
@@ -196,9 +194,12 @@ absl::Status ComposeInto(ProviderMail& mail, Substituter& substituter, ApiMessag
   }
   draft.to = version.to;
   draft.cc = version.cc;
-  HOLDFAST_RETURN_IF_ERROR(
-      mail.stored ? ExpandStoredTemplate(mail, mail.stored->allow_raw_html, substituter)
-                  : SubstituteInDraft(substituter, draft));
+  HOLDFAST_ASSIGN_OR_RETURN(const JsonValue json, TemplateVariables(mail, version, substituter));
+  const std::string variables = VariablesOf(json);
+  message->unsubscribe_targets = smtp::UnsubscribeTargetsIn(variables);
+  HOLDFAST_RETURN_IF_ERROR(mail.stored
+                               ? ExpandStoredTemplate(mail, mail.stored->allow_raw_html, variables)
+                               : SubstituteInDraft(substituter, draft));
   message->sender = draft.from.address;
   HOLDFAST_ASSIGN_OR_RETURN(message->content, smtp::Compose(draft, {}));
   message->tracking = mail.tracking;

@@ -1,6 +1,7 @@
 #include "node/http/compat/sendgrid_request.h"
 
 #include <absl/strings/escaping.h>
+#include <absl/strings/str_replace.h>
 
 #include <algorithm>
 #include <string>
@@ -175,6 +176,15 @@ bool IsTrackingEnabled(const JsonField& flag) {
   return flag.Is(JsonValue::Kind::kBool) && flag.Flag();
 }
 
+// The tag marks a place for the image, which here is always at the end.
+void RemoveOpenTag(const JsonField& settings, smtp::Draft* draft) {
+  const JsonField tag = settings["substitution_tag"];
+  if (!IsTrackingEnabled(settings["enable"]) || !tag.Is(JsonValue::Kind::kString)) return;
+  const std::string& text = tag.value()->text;
+  if (text.empty() || text.size() > smtp::kPlaceholderBytesMax) return;
+  for (std::string* part : {&draft->text, &draft->html}) absl::StrReplaceAll({{text, ""}}, part);
+}
+
 void ReadSendGridSettings(const JsonField& root, ProviderMail* mail) {
   for (const JsonField& setting : root["mail_settings"].Members(kSendGridMembersMax)) {
     const bool enabled = setting["enable"].Flag();
@@ -239,6 +249,7 @@ std::optional<ApiProblem> ReadSendGridMail(const JsonValue& document, ProviderMa
     if (has_subject) draft.subject.clear();
     if (const absl::Status used = mail->UseTemplate(*stored); !used.ok()) return ProblemOf(used);
   }
+  RemoveOpenTag(root["tracking_settings"]["open_tracking"], &draft);
   ReadPersonalizations(root, has_subject, mail);
   if (mail->ignores_opt_outs && (mail->is_mailing || !mail->campaign.empty())) {
     root["mail_settings"]["bypass_list_management"].Fail(

@@ -38,7 +38,8 @@ struct ApiMessage {
   // if the message may be tracked.
   std::optional<smtp::Draft> draft;
   smtp::Tracking tracking;
-  std::string queue_id;  // Set by Submit() if the content refers to it.
+  smtp::UnsubscribeTargets unsubscribe_targets;  // Those in the request's variables.
+  std::string queue_id;                          // Set by Submit() if the content refers to it.
 };
 
 struct SubmitResult {

@@ -47,8 +47,9 @@ struct ApiRoute {
   uint64_t body_bytes_max = 64 << 10;  // 413 above it. At most kApiBodyBytesMax.
   // While the node accepts no mail, the request gets 503 before its body is read.
   bool queues_mail = false;
-  // For routes that many browsers call once. Their idle connections would use up the listener's.
-  bool closes_connection = false;
+  // For a route that many browsers call once. Its handler must not block: it runs on the io thread,
+  // also while all workers wait for a quorum. The connection is then closed, so none stay idle.
+  bool is_link = false;
   // Formats all problems of this route, also those that the server finds.
   std::function<ApiResponse(const ApiProblem&)> format_problem = ProblemDetails;
   std::function<ApiResponse(const ApiRequest&)> handler = nullptr;

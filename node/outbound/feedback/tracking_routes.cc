@@ -45,7 +45,7 @@ void AddTrackingRoutes(ApiRouter& router, TokenKeys& keys, TrackingRecorder& rec
          .path = format("{}{{token}}", purpose == TokenPurpose::kOpen ? kOpenPath : kClickPath),
          .scope = ApiScope::kPublic,
          .body_bytes_max = 0,
-         .closes_connection = true,
+         .is_link = true,
          .format_problem = LinkProblemPage,
          .handler = [&keys, &recorder, purpose](const ApiRequest& request) {
            return AnswerTrackingRequest(keys, recorder, purpose, request);

@@ -78,7 +78,9 @@ TEST_F(TokenTest, AnyChangeMakesALinkInvalid) {
 TEST_F(TokenTest, AClicksTargetIsSignedAndItsFormatIsFixed) {
   token_.target = "https://a.example/";
   const std::string text = EncodeToken(token_, TokenPurpose::kClick, keys_[1]);
-  EXPECT_EQ(text, "CLICKTOKEN");
+  EXPECT_EQ(text,
+            "06hhgq2g00030033yzamr8pxmprqg0kpc0ee536rddj07wfm003n1bwtvgy7zvtm"
+            "x9mx6vz93wh8we2042yeckgggwjwfrjt9gryrfnsfrvq2kr1fta826jz");
   EXPECT_EQ(DecodeToken(text, TokenPurpose::kClick, keys_).value().target, token_.target);
   EXPECT_FALSE(DecodeToken(text, TokenPurpose::kOpen, keys_));
   EXPECT_FALSE(DecodeToken(text, TokenPurpose::kUnsubscribe, keys_));

@@ -111,6 +111,29 @@ def own_api(world):
     expect_equal(world.arrived("refused@people.test"), [], "refused mail")
 
 
+def a_repeat_gets_the_first_answer_after_its_template_has_changed(world):
+    message = {"template": "changing", "from": SENDER, "subject": "x"}
+    requests = [("/v1/messages", {**message, "to": "repeat1@people.test"}),
+                ("/v1/mailings", {**message, "recipients": ["repeat2@people.test"]}),
+                ("/v1/mailings", {**message, "draft": True})]
+
+    def answers():
+        found = [world.request("POST", path, body, headers={"Idempotency-Key": f"repeat-{number}"})
+                 for number, (path, body) in enumerate(requests)]
+        return [(one.status, one.json().get("mailing", one.json()).get("id")) for one in found]
+
+    expect_equal(answers(), 3 * [(400, None)], "without the template")
+    world.request("PUT", "/v1/templates/changing", {"text": "first"})
+    first = answers()
+    expect_equal([status for status, _ in first], [202, 202, 201], "the first answers")
+    world.request("PUT", "/v1/templates/changing", {"text": "{{missing}}"})
+    expect_equal(answers(), first, "after a change")
+    world.request("DELETE", "/v1/templates/changing")
+    expect_equal(answers(), first, "after the deletion")
+    requests[1][1]["subject"] = "another request"
+    expect_equal(answers()[1][0], 422, "another request with the key")
+
+
 def the_number_is_limited_and_a_new_user_starts_without_any(world):
     key = world.add_user("former")
     statuses = [world.request("PUT", f"/v1/templates/t{number}", {"text": "x"}, key).status for number in range(301)]
@@ -164,6 +187,7 @@ def sendgrid_mail(world):
     stored = {"subject": "Order for {{user.name}}", "html": ORDER, "text": "See https://shop.example/{{missing}}.",
               "allow_raw_html": True}
     expect_equal(world.request("PUT", f"/v1/templates/{SENDGRID_ID}", stored).status, 201, "the template")
+    expect_equal(world.request("PUT", "/v1/templates/d-2", {"html": "{{formatDate at}}"}).status, 400, "a helper")
     mail = {"from": SENDER, "templateId": SENDGRID_ID, "subject": "not used", "hideWarnings": True}
     several = [{"to": f"sg{number}@people.test", "dynamicTemplateData": VALUES} for number in (2, 3)]
     results = client(
@@ -187,7 +211,8 @@ def main():
     with installed_world.World() as world:
         counter.run("the guide", the_guide, world)
         world.set_policy(guide.block(PAGE, "allow_tracking").replace("https://relay.example.com", world.url()))
-        for case in (own_api, the_number_is_limited_and_a_new_user_starts_without_any, mailgun_js, sendgrid_mail):
+        for case in (own_api, a_repeat_gets_the_first_answer_after_its_template_has_changed,
+                     the_number_is_limited_and_a_new_user_starts_without_any, mailgun_js, sendgrid_mail):
             counter.run(case.__name__.replace("_", " "), case, world)
     return counter.finish()
 

@@ -29,6 +29,7 @@ rules { name: "redirect" recipients: "moved@people.test" redirect_to: "tester@sh
 """
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 ODD = 'a&b=<c> "ü"'
+VALUES = {"q": ODD, "list": {"unsubscribeLink": "https://shop.example/leave?reader=7"}}
 
 
 class Shop(http.server.ThreadingHTTPServer):
@@ -67,13 +68,13 @@ def tracking_world(**options):
         template = {"from": SENDER, "subject": "Offers", "text": f"{world.shop.url}/text", "html": f"""<html><body>
             <a id="offer" href="{world.shop.url}/offer?q={{{{q}}}}&amp;exact={{{{#url}}}}{{{{q}}}}{{{{/url}}}}">x</a>
             <a id="marked" href="{world.shop.url}/marked" disable-tracking=true>x</a>
-            <a id="leave" href="{world.shop.url}/unsubscribe?id=7">x</a></body></html>"""}
+            <a href="{{{{list.unsubscribeLink}}}}">x</a><a id="leave" href="{world.shop.url}/unsubscribe?id=7">x</a></body></html>"""}
         expect_equal(world.request("PUT", "/v1/templates/offers", template).status, 201, "the template")
         yield world
 
 
 def send_mailing(world, addresses, **more):
-    recipients = [{"email": address, "variables": {"q": ODD}} for address in addresses]
+    recipients = [{"email": address, "variables": VALUES} for address in addresses]
     answer = world.request("POST", "/v1/mailings",
                            {"template": "offers", "recipients": recipients, "summary": False, **more})
     expect_equal(answer.status, 202, answer.body)
@@ -81,7 +82,7 @@ def send_mailing(world, addresses, **more):
 
 
 def send_message(world, **fields):
-    answer = world.request("POST", "/v1/messages", {"template": "offers", "variables": {"q": ODD}, **fields})
+    answer = world.request("POST", "/v1/messages", {"template": "offers", "variables": VALUES, **fields})
     expect_equal(answer.status, 202, answer.body)
     return answer.json()["id"]
 
