@@ -7,7 +7,7 @@ from tools import run_client
 
 
 def client_context():
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # The default context would load all CA certificates.
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # The default context would spend its time reading CAs.
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     return context
