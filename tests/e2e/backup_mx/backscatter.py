@@ -17,13 +17,15 @@ import dns_responder
 import emails
 import guide
 import harness
+import installed_world
+import netns
 import postfix as postfix_module
 import sink as sink_module
 import spf_oracle
 from cases import Cases, expect, expect_equal, wait_until
 
 SECONDS = 60
-CLIENT, TRUSTED = "127.0.1.1", "127.0.2.1"
+CLIENT, TRUSTED = netns.HUB, installed_world.TRUSTED
 BODY = "the text of the message"
 DEAD_DOMAINS = 55  # Fewer than the 64 sockets that a limit of 4,096 open files allows.
 NOT_TOLD = "sender not told"
@@ -50,12 +52,10 @@ REFUSING = "smtpd_recipient_restrictions = check_recipient_access static:{550 5.
 class World:
     nodes: cluster_module.Cluster
     sink: sink_module.Sink
-    dns: dns_responder.Responder
 
     def send(self, sender, recipient, options=(), client=CLIENT, node=0, count=1):
         """Returns the queue id of the last message."""
-        port = self.nodes.nodes[node].smtp_port
-        with smtplib.SMTP("127.0.0.1", port, "client.test", SECONDS, (client, 0)) as session:
+        with smtplib.SMTP(self.nodes.nodes[node].address, 25, "client.test", SECONDS, (client, 0)) as session:
             session.ehlo()
             for _ in range(count):
                 expect_equal(session.mail(sender, ["RET=FULL"])[0], 250, "MAIL")
@@ -156,7 +156,7 @@ def dns_errors_do_not_pass(at):
 
 def dead_domains_do_not_block_others(at):
     """Each of these lookups occupies a socket until the resolver gives up."""
-    with smtplib.SMTP("127.0.0.1", at.nodes.nodes[0].smtp_port, "client.test", SECONDS, (CLIENT, 0)) as session:
+    with smtplib.SMTP(at.nodes.nodes[0].address, 25, "client.test", SECONDS, (CLIENT, 0)) as session:
         session.ehlo()
         for number in range(DEAD_DOMAINS):
             session.mail(f"a@dead{number}.test")
@@ -178,26 +178,23 @@ def answers():
 
 @contextlib.contextmanager
 def world():
-    with sink_module.Sink() as sink, dns_responder.Responder(answers()) as dns, \
-            postfix_module.Postfix(sink.port, REFUSING) as postfix:
-        policy = (f'trusted_networks: "{TRUSTED}"\noutbound {{ pause_when_refused: false }}\n'
-                  'destinations { destination: "down.test" retry { delay_notice_after: "1s" } }\n'
-                  'domain_profiles { name: "brief" expiry: "1s" }\n'
-                  + guide.block(harness.ROOT / "docs/guides/backscatter.md", "dsn: ALWAYS"))
-        options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, policy_extra=policy,
-                                      node_extra=f'resolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n')
-        with cluster_module.Cluster(3, options) as nodes:
-            nodes.start()
-            at = World(nodes, sink, dns)
-            for domain, port, profile in (("refused.test", postfix.port, "default"),
-                                          ("always.test", postfix.port, "notify"),
-                                          ("taken.test", sink.port, "default"),
-                                          ("down.test", harness.free_port(), "default"),
-                                          ("brief.test", harness.free_port(), "brief")):
-                at.cli("hosted", "add", domain, "--primary", f"[127.0.0.1]:{port}", "--profile", profile)
-            for node in nodes.nodes:
-                wait_until(lambda node=node: "brief.test" in node.cli("hosted", "list").stdout, SECONDS, "the domains")
-            yield at
+    with installed_world.World(3, role="backup-mx", hosted="taken.test") as made, \
+            postfix_module.Postfix(made.sink.port, REFUSING) as postfix:
+        made.zone.update(answers())
+        made.set_policy(f'routes {{ destination: "*" next_hop: "[127.0.0.1]:{made.sink.port}" }}\n'
+                        'outbound { pause_when_refused: false }\nretry { waits: ["1s", "2s"] }\n'
+                        'destinations { destination: "down.test" retry { delay_notice_after: "1s" } }\n'
+                        'domain_profiles { name: "brief" expiry: "1s" }\n'
+                        + guide.block(harness.ROOT / "docs/guides/backscatter.md", "dsn: ALWAYS"))
+        at = World(made.cluster, made.sink)
+        for domain, port, profile in (("refused.test", postfix.port, "default"),
+                                      ("always.test", postfix.port, "notify"),
+                                      ("down.test", harness.free_port(), "default"),
+                                      ("brief.test", harness.free_port(), "brief")):
+            at.cli("hosted", "add", domain, "--primary", f"[127.0.0.1]:{port}", "--profile", profile)
+        for node in made.nodes:
+            wait_until(lambda node=node: "brief.test" in node.cli("hosted", "list").stdout, SECONDS, "the domains")
+        yield at
 
 
 def main():
@@ -205,6 +202,7 @@ def main():
     parser.add_argument("--only")
     parser.add_argument("--messages", type=int, default=1000, help="with forged senders; a multiple of 5")
     options = parser.parse_args()
+    netns.require()
     counter = Cases(options.only)
     with world() as at:
         counter.run("forged senders get no DSN", forged_senders_get_nothing, at, options.messages)

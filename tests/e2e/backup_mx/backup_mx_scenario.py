@@ -11,14 +11,12 @@ import argparse
 import concurrent.futures
 import contextlib
 import datetime
-import pathlib
 import re
 import shlex
 import shutil
 import smtplib
 import subprocess
 import sys
-import tempfile
 import time
 
 import cases
@@ -27,6 +25,8 @@ import dovecot_lmtp
 import guide
 import harness
 import hosted_world
+import installed_world
+import netns
 import rspamd_milter
 from cases import expect, expect_equal
 
@@ -37,7 +37,7 @@ SPAM_EVERY = 100
 LINES_SHOWN = 6
 DATE = b"Date: Mon, 04 Jan 2027 02:00:00 +0000\r\n"  # With it, a resubmission is recognized.
 PROFILE = 'keep_delivered: "7d" down_after: "5s" probe_interval: "2s" ramp_interval: "2s"'
-ZONE = {"outside.test": dns_responder.Answer(((dns_responder.TXT, "v=spf1 ip4:127.0.0.1 -all"),))}
+ZONE = {"outside.test": dns_responder.Answer(((dns_responder.TXT, f"v=spf1 ip4:{netns.HUB} -all"),))}
 
 
 class Scenario:
@@ -46,16 +46,18 @@ class Scenario:
         self.seconds = 120 + messages / 50
         self.users = [f"info@customer{number}.test" for number in range(domains)]
         self.expected = set()
-        self.folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp")))
+        self.world = stack.enter_context(installed_world.World(3, role="backup-mx", hosted="hosting.test"))
+        self.world.zone.update(ZONE)
+        self.folder = self.world.folder
         (self.folder / "arc").mkdir()
         rspamd_milter.make_key(self.folder / "arc" / f"{rspamd_milter.SEALER}.arc.key")
         dns = stack.enter_context(dns_responder.Responder(ZONE))
         port = stack.enter_context(
             rspamd_milter.rspamd(self.folder, dns.port, "rspamd_proxy", harness.ROOT / "ops/rspamd"))
         self.store = stack.enter_context(dovecot_lmtp.DovecotLmtp(self.users))
-        self.world = stack.enter_context(hosted_world.World(
-            3, PROFILE, f'milters {{ name: "rspamd" address: "127.0.0.1:{port}" for: UNTRUSTED }}\n', domains=(),
-            postfix_primary=False, dns=ZONE, retry_waits=("5m", "10m")))
+        self.world.set_policy(f'routes {{ destination: "*" next_hop: "[127.0.0.1]:{self.world.sink.port}" }}\n'
+                              f'domain_profiles {{ name: "test" {PROFILE} }}\n'
+                              f'milters {{ name: "rspamd" address: "127.0.0.1:{port}" for: UNTRUSTED }}\n')
 
     def say(self, text):
         print(f"[{time.monotonic() - self.began:4.0f} s] {text}", flush=True)
@@ -95,7 +97,8 @@ class Scenario:
 
         def all_sent():
             turn[0] += 1
-            with contextlib.suppress(OSError), self.world.connect(self.world.nodes[turn[0] % 3]) as client:
+            with contextlib.suppress(OSError), \
+                    smtplib.SMTP(self.world.nodes[turn[0] % 3].address, 25, "client.test", 60) as client:
                 while pending and self.offer(client, pending[-1]):
                     pending.pop()
             return not pending
@@ -143,7 +146,7 @@ class Scenario:
         self.send(range(SPAM_EVERY, SPAM_EVERY + offered), self.kill_node)
         accepted = len(self.expected) - before
         self.say(f"{accepted} messages are accepted, and {offered - accepted} refused as spam")
-        cases.wait_until(self.world.outside.records, self.seconds, "the contact is notified")
+        cases.wait_until(self.world.sink.records, self.seconds, "the contact is notified")
         self.holdfast("hosted", "list", "--down")
 
     def empty_return(self):
@@ -179,7 +182,7 @@ class Scenario:
         self.outage()
         self.empty_return()
         self.restore(since)
-        sent = [one for one in self.world.outside.records() if one.recipients != ("operator@outside.test",)]
+        sent = [one for one in self.world.sink.records() if one.recipients != ("operator@outside.test",)]
         expect_equal({record.recipients for record in sent}, {(CONTACT,)}, "the recipients of all other mail")
         subjects = [re.search(rb"^Subject: (.*)\r", record.content, re.M)[1].decode() for record in sent]
         self.say(f"no bounce has left; the contact got: {'; '.join(subjects)}")
@@ -195,6 +198,7 @@ def main():
     parser.add_argument("--domains", type=int, default=40)
     parser.add_argument("--messages", type=int, default=400)
     options = parser.parse_args()
+    netns.require()
     counter = cases.Cases(None)
     counter.run("outage, empty return and restore", run_scenario, options.domains, options.messages)
     return counter.finish()

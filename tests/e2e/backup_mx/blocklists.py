@@ -7,32 +7,36 @@ import contextlib
 import pathlib
 import smtplib
 import sys
-import tempfile
 import time
 
 import cases
 import guide
 import harness
+import installed
+import netns
 import rbldnsd
-import tools
 from cases import expect, expect_equal, wait_until
 
 GUIDE = harness.ROOT / "docs/guides/blocklists.md"
 KEY = "k3y0fthecustomer"
 PAID = f"{KEY}.zen.paid.test"
-LISTED, OTHER_CODE, ERROR_CODE, CLEAN, EXEMPT, PAID_LISTED = (f"127.0.1.{number}" for number in range(1, 7))
-TRUSTED = "127.0.2.1"
+LISTED, OTHER_CODE, ERROR_CODE, CLEAN, EXEMPT, PAID_LISTED = (f"10.0.1.{number}" for number in range(1, 7))
+TRUSTED, UNKNOWN = "10.0.2.1", "10.0.1.99"
 ZONES = {
     "bl.example.net": "".join(f"{client} :127.0.0.2:\n" for client in (LISTED, EXEMPT, TRUSTED)),
     PAID: f"{PAID_LISTED} :127.0.0.11:\n{OTHER_CODE} :127.0.0.12:\n{ERROR_CODE} :127.255.255.254:\n",
     "expired.test": "0.0.0.0/0 :127.0.0.2:\n",
 }
-BASE = f'trusted_networks: "{TRUSTED}"\nrelay_domains {{ domain: "example.com" }}\n'
 
 
 def documented_policy():
     exceptions = guide.block(GUIDE, "blocklist_exceptions").replace("192.0.2.0/24", EXEMPT)
-    return BASE + guide.block(GUIDE, "zone_secret") + exceptions
+    return guide.block(GUIDE, "zone_secret") + exceptions
+
+
+def add_to_policy(node, lines):
+    """To that of `setup`."""
+    node.cli("policy", "apply", "-", input_text=(node.etc / "policy.textproto").read_text() + lines)
 
 
 def rcpt(node, client, recipient="anna@example.com"):
@@ -81,10 +85,10 @@ def list_of_everybody_is_disabled(node, _server):
 
 
 def silence_is_acceptance(node, server):
-    node.apply_policy(policy_extra=BASE + 'blocklists { name: "zen" zone_secret: "zen-zone" timeout: "2s" }')
+    add_to_policy(node, 'blocklists { name: "zen" zone_secret: "zen-zone" timeout: "2s" }')
     server.freeze()
     begin = time.monotonic()
-    expect_equal(rcpt(node, "127.0.1.99")[0], 250, "RCPT")
+    expect_equal(rcpt(node, UNKNOWN)[0], 250, "RCPT")
     seconds = time.monotonic() - begin
     expect(seconds < 15, f"RCPT waited for {seconds:.1f} s")
     expect(node.metric('holdfast_blocklist_lookups_total{list="zen",result="no_answer"}'), "silence is not counted")
@@ -100,18 +104,18 @@ def key_is_never_shown(node, server):
 
 @contextlib.contextmanager
 def world():
-    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder, rbldnsd.Rbldnsd(ZONES) as server:
-        key = pathlib.Path(folder) / "secrets.key"
-        tools.create_secrets_key(key)
-        extra = f'secrets_key_file: "{key}"\nresolver {{ forwarders: "127.0.0.1:{server.port}" }}\n'
-        with harness.node_with_sink(node_extra=extra) as (node, _sink):
-            node.cli("secret", "set", "zen-zone", input_text=PAID + "\n")
-            node.apply_policy(policy_extra=documented_policy())
-            yield node, server
+    with installed.Site(local=True) as site, rbldnsd.Rbldnsd(ZONES) as server:
+        site.add_clients(LISTED, OTHER_CODE, ERROR_CODE, CLEAN, EXEMPT, PAID_LISTED, TRUSTED, UNKNOWN)
+        pathlib.Path("/etc/resolv.conf").write_text(f"nameserver {rbldnsd.ADDRESS}\n")  # The site's own file.
+        node = site.setup("--domain", "example.com", "--next-hop", site.next_hop, "--trust", TRUSTED, role="backup-mx")
+        node.cli("secret", "set", "zen-zone", input_text=PAID + "\n")
+        add_to_policy(node, documented_policy())
+        yield node, server
 
 
 def main():
     counter = cases.from_arguments(__doc__)
+    netns.require()
     with world() as parts:
         counter.run("a listed client is refused at RCPT", listed_client_is_refused, *parts)
         counter.run("only the configured codes count", only_configured_codes_count, *parts)

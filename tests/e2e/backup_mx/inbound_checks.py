@@ -2,19 +2,19 @@
 
 import ipaddress
 import smtplib
-import subprocess
 import sys
 
 import bulk_world
 import cases
 import guide
 import harness
+import installed_world
 import netns
 from cases import expect, expect_equal, wait_until
 from dns_responder import A, AAAA, MX, PTR, SERVFAIL, TXT, Answer
 
 GUIDE = harness.ROOT / "docs/guides/inbound-checks.md"
-BASE = 'relay_domains { domain: "example.com" recipients: ["anna", "all"] }\nrecipient_delimiter: "+"\n'
+BASE = 'relay_domains { domain: "example.com" recipients: ["anna", "all"] }\n'
 RECORDING = guide.block(GUIDE, "record_only")
 LISTS = guide.block(GUIDE, "ALLOW")
 POLICY = BASE + LISTS + RECORDING.replace("record_only: true", "")
@@ -38,7 +38,7 @@ ZONE = {
 
 
 def ask(node, expected, client=GOOD, helo="mx.good.test", sender="a@good.test", to="anna@example.com"):
-    with smtplib.SMTP("127.0.0.1", node.smtp_port, helo, 60, (client, 0)) as session:
+    with smtplib.SMTP(node.address, node.smtp_port, helo, 60, (client, 0)) as session:
         session.ehlo()
         session.docmd(f"MAIL FROM:<{sender}>")
         code, text = session.rcpt(to)
@@ -81,7 +81,7 @@ def every_node_enforces_the_requirements(world):
 def postmaster_and_own_clients_are_exempt(world):
     world.set_policy(POLICY)
     ask(world.node, OK, NAMELESS, "pc", to="Postmaster@example.com")
-    ask(world.node, OK, bulk_world.TRUSTED, "pc", "a@spam.example")
+    ask(world.node, OK, installed_world.TRUSTED, "pc", "a@spam.example")
     with world.smtp(source="203.0.113.9") as client:
         client.sendmail("offers@shop.example", ["all@example.com"], "From: offers@shop.example\r\n\r\nHello.\r\n")
 
@@ -139,9 +139,8 @@ def a_dns_failure_gives_451(world):
 def main():
     counter = cases.from_arguments(__doc__)
     netns.require()
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    subprocess.run(["ip", "route", "add", "local", "0.0.0.0/0", "dev", "lo"], check=True)
-    with bulk_world.World(nodes=3, policy=BASE) as world:
+    with installed_world.World(3, BASE, "backup-mx", "customer.test") as world:
+        world.site.add_clients(GOOD, NAMELESS, BROKEN, PARTNER, FORGER, "192.0.2.1", "203.0.113.7", "203.0.113.9")
         world.zone.update(ZONE)
         for case in (nothing_is_checked_by_default, recording_refuses_nothing, every_node_enforces_the_requirements,
                      postmaster_and_own_clients_are_exempt, lists_block_and_allow_but_never_permit_relaying,

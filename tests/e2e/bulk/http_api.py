@@ -22,7 +22,9 @@ import cases
 import certs
 import guide
 import harness
+import installed_world
 import milter_kit
+import netns
 import npm
 from bulk_world import SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
@@ -338,10 +340,13 @@ def a_load_balancer_names_the_client(world):
 
 def main():
     counter = cases.from_arguments(__doc__)
+    netns.require()
+    with installed_world.World() as world:
+        counter.run("the guides commands work", the_guides_commands_work, world)
     with bulk_world.World(policy=POLICY, https=True) as world:
         world.description = api_schema.Description(world)
         world.node_file = world.node.config.read_text()
-        for case in (the_guides_commands_work, tls_is_required_beyond_loopback, redocly_accepts_the_description,
+        for case in (tls_is_required_beyond_loopback, redocly_accepts_the_description,
                      an_address_before_a_name_is_a_recipient,
                      every_field_arrives, a_scheduled_message_waits, bad_requests_are_named_and_queue_nothing,
                      a_key_has_its_users_rights, a_repeat_does_not_count_against_the_limit, milters_see_the_message,

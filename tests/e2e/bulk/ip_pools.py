@@ -8,12 +8,10 @@ import asyncio
 import collections
 import contextlib
 import itertools
-import pathlib
 import re
 import smtplib
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 
@@ -21,15 +19,14 @@ from aiosmtpd.controller import Controller
 
 import bulk_world
 import cases
-import certs
-import chaos_world
+import cluster
 import dns_responder
 import guide as guide_module
 import harness
+import installed
 import netns
 import postfix as postfix_module
 import sink as sink_module
-import tools
 from cases import expect, expect_equal
 
 PATIENCE = 120
@@ -40,7 +37,8 @@ NAMES = {FIRST: "m1.shop.example", SECOND: "m2.shop.example", WARMING: "m3.shop.
 # Each is a receiver of its own, on a port of the strict server.
 STRICT = {"throttle.test": 2501, "block.test": 2502, "grey.test": 2503, "slow.test": 2504, "own.test": 2505}
 POLICY = "\n".join([
-    f'trusted_networks: "{netns.HUB}" postmaster_address: "postmaster@people.test"',
+    *(f'routes {{ destination: "{domain}" next_hop: "[{netns.HUB}]:{port}" }}' for domain, port in STRICT.items()),
+    'retry { waits: "1h" } in_doubt { wait: "1s" }',
     'shaping { block_pause: "1h" }',
     'destinations { destination: "people.test" retry { waits: "1s" } }',
     'destinations { destination: "grey.test" retry { waits: "1s" } }',
@@ -82,20 +80,19 @@ class StrictServer:
 
 
 class World:
-    def __init__(self, cluster, postfix, sink, strict, guide):
-        self.cluster, self.postfix, self.sink, self.strict, self.guide = cluster, postfix, sink, strict, guide
+    def __init__(self, site, postfix, sink, strict):
+        self.cluster, self.postfix, self.sink, self.strict = site.cluster, postfix, sink, strict
         self.numbers = itertools.count()
-        self.node = cluster.node(1)
-        self.policy = self.node.directory / "guide.textproto"
+        self.nodes = dict(enumerate(site.nodes, 1))
+        self.node = self.nodes[1]
         self.began = time.monotonic()
 
     def address(self, verb, address, number):
-        subprocess.run([*self.cluster.links.host(number).enter, "ip", "address", verb, f"{address}/32", "dev", "eth0"],
-                       check=True)
+        self.nodes[number].run("ip", "address", verb, f"{address}/32", "dev", "eth0")
 
     def send(self, count, domain="people.test", stream="news", number=1, body=b"Hello\r\n"):
         recipients = [f"r{next(self.numbers)}@{domain}" for _ in range(count)]
-        node = self.cluster.node(number)
+        node = self.nodes[number]
         field = f"X-Holdfast-Stream: {stream}\r\n" if stream else ""
         with smtplib.SMTP(node.options.address, node.smtp_port, "client.test", PATIENCE) as client:
             for recipient in recipients:
@@ -121,30 +118,40 @@ class World:
         return {address for address, to in self.strict.taken if to in recipients}
 
     def state(self, address, number=1):
-        pools = self.cluster.node(number).cli_json("pool", "list")["pools"]
+        pools = self.nodes[number].cli_json("pool", "list")["pools"]
         return next((one for pool in pools for one in pool.get("addresses", []) if one["ip"] == address), {})
 
     def receiver(self, address, name, number=1):
         return next((one for one in self.state(address, number).get("receivers", []) if one["receiver"] == name), {})
 
     def wait_held(self, address, *holders):
-        for number in self.cluster.numbers():
-            if self.cluster.node(number) in self.cluster.running():
+        for number, node in self.nodes.items():
+            if node in self.cluster.running():
                 self.wait(lambda: tuple(map(int, self.state(address, number).get("node_ids", []))) == holders,
                           f"node {number} sees {address} on {holders}")
 
     def restart(self, number):
-        self.cluster.node(number).spawn()
-        self.wait(self.cluster.node(number).accepts, f"node {number} is ready")
-        self.cluster.node(number).wait_admin_service()
+        self.nodes[number].start()
+        self.nodes[number].wait_admin_service()
+
+    def hold_leaders(self):
+        """The cases with faults need to know which node delivers."""
+        steady = self.cluster.options = cluster.with_steady_leaders(harness.NodeOptions())
+        timers = "".join(f'{name}: "{value}" ' for name, value in steady.timers.items())
+        for node in self.nodes.values():
+            node.terminate()
+            with node.config.open("a") as file:
+                file.write(f'{steady.overload}timing {{ {timers}drain_deadline: "60s" }}\n')
+        self.cluster.start()
+        self.cluster.wait_spread()
 
 
 def the_guide_sends_from_the_pool(world):
-    world.policy.write_text(world.node.cli("policy", "show").stdout + world.guide.files[""][POLICY_FILE])
-    program = f"{harness.find_binary('ops/cli/holdfast')} --socket {world.node.socket} "
-    for block in world.guide.commands:
-        script = block.replace("holdfast ", program).replace(POLICY_FILE, str(world.policy))
-        tools.run_client(["sh", "-ec", script])
+    guide = guide_module.read(harness.ROOT / "docs/guides/ip-pools.md")
+    with (world.node.etc / "policy.textproto").open("a") as file:
+        file.write(POLICY + guide.files[""][POLICY_FILE])
+    for block in guide.commands:
+        world.node.run("sh", "-ec", block)
     policy = world.node.cli("policy", "show").stdout
     for host in (".yahoodns.net", ".orange.fr", ".gmx.net", ".web.de", ".mimecast.com"):
         expect(f'"{host}"' in policy, f"the policy has limits for {host}")
@@ -167,7 +174,7 @@ def large_mail_passes_the_tunnel_and_other_mail_does_not(world):
     sent = world.send(1, stream="receipts", body=body)
     expect_equal(world.at_postfix(sent), {(SOLO, "solo.shop.example"): 1}, "the source")
     expect(next(one for one in world.sink.records() if sent[0] in one.recipients).content.endswith(body), "the content")
-    expect_equal(world.at_postfix(world.send(5, stream="")), {("10.231.0.1", "node1.test"): 5}, "mail in no stream")
+    expect_equal(world.at_postfix(world.send(5, stream="")), {("10.231.0.1", world.node.name): 5}, "mail in no stream")
 
 
 def a_throttled_address_is_halved_and_gives_way(world):
@@ -229,7 +236,7 @@ def hold_a_dot(world):
 
 def a_holder_that_stops_finishes_its_tunnels(world):
     recipient = hold_a_dot(world)
-    holder = world.cluster.node(3)
+    holder = world.nodes[3]
     holder.process.terminate()
     with contextlib.suppress(subprocess.TimeoutExpired):
         holder.process.wait(3)
@@ -244,7 +251,7 @@ def a_holder_that_stops_finishes_its_tunnels(world):
 def a_tunnel_lost_after_the_dot_is_in_doubt_and_an_empty_pool_waits(world):
     since = len(world.node.log_text())
     recipient = hold_a_dot(world)
-    world.cluster.node(3).kill()
+    world.nodes[3].kill()
     world.strict.may_answer.set()
     world.wait(lambda: re.search(r"event=attempt .*in doubt", world.node.log_text()[since:]), "it is in doubt")
     expect(re.search(r"event=outcome_unknown .*, in doubt", world.node.log_text()[since:], re.DOTALL),
@@ -265,7 +272,7 @@ def a_tunnel_lost_after_the_dot_is_in_doubt_and_an_empty_pool_waits(world):
 
 def a_dead_nodes_address_is_dropped_and_can_move(world):
     sent = world.send(15) + world.send(15, number=2)
-    world.cluster.node(2).kill()
+    world.nodes[2].kill()
     world.wait_held(SECOND)
     world.at_postfix(sent)
     expect(SECOND not in dict(world.at_postfix(world.send(10)).keys()), "the others continue")
@@ -291,11 +298,10 @@ def the_warm_up_held_across_restarts(world):
 
 
 def start(stack):
-    links = stack.enter_context(netns.Links())
-    folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+    site = stack.enter_context(installed.Site())
     subprocess.run(["ip", "route", "add", "192.0.2.0/24", "dev", "hub"], check=True)
     sink = stack.enter_context(sink_module.Sink())
-    postfix = stack.enter_context(postfix_module.Postfix(sink.port, POSTFIX.format(*certs.self_signed(folder)),
+    postfix = stack.enter_context(postfix_module.Postfix(sink.port, POSTFIX.format(site.certificate, site.key),
                                                          f"{netns.HUB}:25 inet n - n - - smtpd\n"))
     strict = StrictServer()
     for port in STRICT.values():
@@ -303,20 +309,15 @@ def start(stack):
         server.start()
         stack.callback(server.stop)
     mx = dns_responder.Answer(records=((dns_responder.MX, "10 mx.people.test"),))
-    zone = {"people.test": mx, bulk_world.DOMAIN: mx,
-            "mx.people.test": dns_responder.Answer(records=((dns_responder.A, netns.HUB),))}
-    stack.enter_context(dns_responder.Responder(zone, netns.HUB, 53, ttl=60))
-    options = harness.NodeOptions(
-        routes={domain: f"[{netns.HUB}]:{port}" for domain, port in STRICT.items()}, retry_waits=("1h",), expiry="5d",
-        drain_deadline="60s", policy_extra=POLICY, node_extra=f'resolver {{ forwarders: "{netns.HUB}" }}\n')
-    cluster = stack.enter_context(chaos_world.Cluster(3, options, links, folder))
-    world = World(cluster, postfix, sink, strict, guide_module.read(harness.ROOT / "docs/guides/ip-pools.md"))
+    site.zone.update({"people.test": mx, bulk_world.DOMAIN: mx,
+                      "mx.people.test": dns_responder.Answer(records=((dns_responder.A, netns.HUB),))})
+    site.setup("--trust", netns.HUB, postmaster="postmaster@people.test")
+    site.grow()
+    for node in site.nodes:  # A node takes its own source address from that route.
+        node.run("ip", "route", "add", "default", "via", netns.HUB)
+    world = World(site, postfix, sink, strict)
     for number, address in (*enumerate(NAMES, 1), (3, SOLO)):
         world.address("add", address, number)
-    for number in cluster.numbers():
-        subprocess.run([*links.host(number).enter, "ip", "route", "add", "default", "via", netns.HUB], check=True)
-    cluster.start()
-    cluster.wait_spread()
     return world
 
 
@@ -326,7 +327,9 @@ def main():
     netns.require()
     with contextlib.ExitStack() as stack:
         world = start(stack)
-        for case in (the_guide_sends_from_the_pool, large_mail_passes_the_tunnel_and_other_mail_does_not,
+        counter.run("the guide sends from the pool", the_guide_sends_from_the_pool, world)
+        world.hold_leaders()
+        for case in (large_mail_passes_the_tunnel_and_other_mail_does_not,
                      a_throttled_address_is_halved_and_gives_way, a_blocked_address_is_paused_and_nothing_bounces,
                      greylisted_mail_keeps_its_address, without_a_pool_the_other_nodes_take_over,
                      a_holder_that_stops_finishes_its_tunnels,

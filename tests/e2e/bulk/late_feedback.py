@@ -12,6 +12,8 @@ import cases
 import exim
 import guide
 import harness
+import installed_world
+import netns
 import postfix
 import reports_world as reports
 from cases import expect, expect_equal
@@ -46,7 +48,7 @@ def route(world, port, *domains, policy=""):
 
 def bouncing_postfix(world):
     """It accepts everything, passes it on to the sink, and sends its DSNs to the last node."""
-    back = f"{reports.RETURN_DOMAIN}=smtp:[{world.mx_address}]:{world.nodes[-1].smtp_port}"
+    back = f"{reports.RETURN_DOMAIN}=smtp:[{world.address(world.nodes[-1])}]:{world.nodes[-1].smtp_port}"
     return postfix.Postfix(world.sink.port, extra=f"transport_maps = inline:{{ {back} }}\n")
 
 
@@ -187,13 +189,15 @@ def without_quorum(world):
 
 def main():
     counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
+    netns.require()
+    with installed_world.World() as world:
+        counter.run("docs/guides/campaign-software.md", follow_the_guide, world)
     with bulk_world.World(nodes=3, policy=reports.STREAM, steady_leaders=False) as world:
         counter.run("Postfix's bounce suppresses an unknown recipient only", from_postfix, world)
         counter.run("Exim's bounces suppress", from_exim, world)
         counter.run("a report counts once, on any node", once_on_any_node, world)
         counter.run("delays, vacation replies and reports without a token change nothing", harmless_reports, world)
         counter.run("recipients at the return domain", recipients, world)
-        counter.run("docs/guides/campaign-software.md", follow_the_guide, world)
         counter.run("no 250 without a quorum", without_quorum, world)
     return counter.finish()
 

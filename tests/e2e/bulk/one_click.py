@@ -7,11 +7,12 @@ import sys
 
 import dkim
 
-import bulk_world
 import cases
 import dkim_oracles
 import guide
 import harness
+import installed_world
+import netns
 import reports_world as reports
 from bulk_world import SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
@@ -30,7 +31,7 @@ def message(fields="", sender=SENDER):
 
 
 def relayed(world, name, content):
-    with world.smtp(user=None, source=bulk_world.TRUSTED) as client:
+    with world.smtp(user=None, source=installed_world.TRUSTED) as client:
         client.sendmail("www@web1.example", [f"{name}@people.test"], b"X-Holdfast-Stream: news\r\n" + content)
     return world.wait_for(f"{name}@people.test")[0].content
 
@@ -121,13 +122,14 @@ def fraud_and_microsofts_format_are_complaints(world, _records):
             ("fraud", b"--b\r\nContent-Type: message/feedback-report\r\n\r\nFeedback-Type: fraud\r\n\r\n" + attached),
             ("junk", attached + b"X-HmXmrOriginalRecipient: junk@people.test\r\n")):
         report = b"Content-Type: multipart/mixed; boundary=b\r\n\r\n" + start + relayed(world, name, message())
-        reports.send_report(world, f"fbl@{RETURNS}", report + b"\r\n--b--\r\n")
+        reports.send_report(world, f"fbl@{RETURNS}", report + b"\r\n--b--\r\n", source=netns.HUB)
         reports.wait_suppressed(world, f"{name}@people.test")
 
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with bulk_world.World(policy=STREAM % "") as world:
+    netns.require()
+    with installed_world.World(policy=STREAM % "") as world:
         records = {**world.add_dkim(), **world.add_dkim(RETURNS)}
         for case in (a_dry_run_warns, all_mail_has_one_click_and_both_signatures,
                      a_signature_is_broken_only_if_holdfast_signs, the_page_names_the_sender_and_has_the_streams_text,

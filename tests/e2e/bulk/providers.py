@@ -1,6 +1,6 @@
 """Mailgun's and SendGrid's own clients, unchanged, against a node; also follows docs/guides/mailgun-sendgrid.md.
 
-These clients default to the real services, so the test runs in a network namespace that has only a loopback.
+These clients default to the real services, so the test runs in a network namespace that has no route out.
 """
 
 import base64
@@ -20,6 +20,7 @@ import urllib.parse
 import bulk_world
 import cases
 import harness
+import installed_world
 import netns
 import npm
 import tools
@@ -253,7 +254,7 @@ def sendgrid_footer(world):
 
 
 def smtpapi(world):
-    transport = {"host": "127.0.0.1", "port": world.node.smtp_port, "requireTLS": True,
+    transport = {"host": "127.0.0.1", "port": 587, "requireTLS": True,
                  "auth": {"user": bulk_world.USER, "pass": bulk_world.PASSWORD}}
     note = "Grüße, " * 30 + "Zoë"
     labels = [["addCategory", "sample"], ["addUniqueArg", "note", note], ["addFilter", "opentrack", "enable", 1]]
@@ -328,9 +329,8 @@ def the_guide(world):
 def main():
     counter = cases.from_arguments(__doc__)
     netns.require()
-    tools.run_client(["ip", "link", "set", "lo", "up"])
     expect_equal(tools.run_client(["ip", "route", "show", "default"]), "", "routes out of the namespace")
-    with bulk_world.World(https=True, policy=POLICY) as world:
+    with installed_world.World(policy=POLICY) as world:
         world.other_key = world.add_user("other")
         counter.run("mailgun.js: Ghost's calls", ghost, world)
         counter.run("mailgun.js: test mode, delivery time, repeats, MIME", mailgun_options, world)

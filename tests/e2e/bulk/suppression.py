@@ -16,6 +16,8 @@ import cases
 import dkim_oracles
 import guide
 import harness
+import installed_world
+import netns
 import sink
 from bulk_world import SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
@@ -118,7 +120,7 @@ def an_unsubscribe_stops_queued_mail_of_its_stream(world):
     for path in (wrong, return_path, "/unsubscribe/%3Cscript%3E"):
         expect_equal(world.request("POST", path, *ONE_CLICK, headers=FORM).status, 404, path)
     expect_equal(rows(world, person), [], "rows before the click")
-    shell(world, guide.block(GUIDE, "$LINK"), LINK=world.url(world.nodes[2]) + link)
+    expect_equal(world.request("POST", link, *ONE_CLICK, world.nodes[2], FORM).status, 200, "the click")
     wait_for_rows(world, person, [("shop", "news", "unsubscribe")])
     expect("leaver@people.test," in world.node.cli("suppression", "export").stdout, "the address is readable")
     world.node.cli("destination", "resume", "people.test")
@@ -201,6 +203,10 @@ def mail_is_deferred_until_there_is_a_secrets_key(world):
 
 
 def the_guides_commands_work(world):
+    send(world, ["leaver@example.com"])
+    shell(world, guide.block(GUIDE, "$LINK"), LINK=world.url() + link_of(world, "leaver@example.com"),
+          **world.curl_environment)
+    wait_for_rows(world, "leaver@example.com", [("shop", "news", "unsubscribe")])
     shown = shell(world, guide.block(GUIDE, "suppression add anna"))
     expect("asked by phone" in shown and rows(world, "anna@example.com") == [], shown)
     world.node.cli("suppression", "add", "ben@example.com", "--user", "shop", "--note", "ben@example.com phoned")
@@ -216,8 +222,7 @@ def the_guides_commands_work(world):
     world.node.cli("suppression", "remove", "+dora@example.com")
     again = world.node.cli("suppression", "import", str(world.folder / "suppressions.csv")).stdout
     expect(again.startswith("0 added") and "1 skipped" in again, again)
-    listed = shell(world, guide.block(GUIDE, "$KEY"), KEY=world.key, API=world.url(),
-                   CURL_CA_BUNDLE=str(world.certificate))
+    listed = shell(world, guide.block(GUIDE, "$KEY"), KEY=world.key, API=world.url(), **world.curl_environment)
     expect('"address":"cleo@example.com"' in listed and rows(world, "cleo@example.com") == [], listed)
 
 
@@ -295,12 +300,15 @@ def exports_are_equal_after_a_replacement_and_a_restore(world):
 
 def main():
     counter = cases.from_arguments(__doc__)
+    netns.require()
+    with installed_world.World(policy=POLICY) as world:
+        counter.run("the guides commands work", the_guides_commands_work, world)
     with bulk_world.World(nodes=3, policy=POLICY, steady_leaders=False) as world:
         for case in (each_recipient_gets_signed_fields_and_a_return_path,
                      an_unsubscribe_stops_queued_mail_of_its_stream,
                      the_button_works_in_a_browser, only_an_unknown_recipient_suppresses, five_full_mailboxes_suppress,
                      routes_go_by_the_original_sender, mail_is_deferred_until_there_is_a_secrets_key,
-                     the_guides_commands_work, bad_input_is_named, users_see_only_their_own_rows,
+                     bad_input_is_named, users_see_only_their_own_rows,
                      exports_are_equal_after_a_replacement_and_a_restore):
             counter.run(case.__name__.replace("_", " "), case, world)
     return counter.finish()

@@ -17,6 +17,8 @@ import bulk_world
 import cases
 import dkim_oracles
 import harness
+import installed_world
+import netns
 import npm
 from bulk_world import SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
@@ -279,6 +281,7 @@ def the_guide(world):
 
 def main():
     counter = cases.from_arguments(__doc__)
+    netns.require()
     if os.environ.get("HOLDFAST_ORACLE"):
         folder = pathlib.Path(os.environ["HOLDFAST_ORACLE"], "mustache")
         counter.run("the Mustache specification", specification, folder)
@@ -287,13 +290,14 @@ def main():
     counter.run("mustache.js renders the same", renders_like, MUSTACHE_JS, random_template, 3000)
     counter.run("Handlebars renders the same", renders_like, HANDLEBARS_JS, random_block, 1000)
     counter.run("Handlebars without a block renders the same", handlebars_without_a_block)
+    with installed_world.World(policy=POLICY) as world:
+        counter.run("the guide", the_guide, world)
     with bulk_world.World(nodes=3, policy=POLICY) as world:
         counter.run("values arrive as they were given, signed", values_arrive_signed, world)
         counter.run("header values are repaired", header_values_are_repaired, world)
         counter.run("attached messages keep their type", attached_messages_keep_their_type, world)
         counter.run("an international address", international_address, world)
         counter.run("queue cat, queue export and delivery have the same bytes", the_same_bytes_everywhere, world)
-        counter.run("the guide", the_guide, world)
     return counter.finish()
 
 

@@ -18,6 +18,8 @@ import cases
 import certs
 import guide
 import harness
+import installed_world
+import netns
 import reports_world as reports
 from cases import expect, expect_equal
 
@@ -351,15 +353,16 @@ def https():
 
 def main():
     counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
-    with bulk_world.World(nodes=3) as world:
+    netns.require()
+    with installed_world.World(nodes=3) as world:
         counter.run("docs/guides/webhooks.md", by_the_guide, world)
+        counter.run("a webhook is changed and its secret rotated without a gap", changes, world)
+        counter.run("concurrent requests stay in order and complete across a failover", concurrent_failover, world)
+    with bulk_world.World(nodes=3) as world:
         counter.run("bad input", bad_input, world)
         counter.run("pages of /v1/events have each of a user's events once", pages, world)
         counter.run("Anymail accepts the mailgun format", mailgun_format, world)
-        counter.run("a webhook is changed and its secret rotated without a gap", changes, world)
         counter.run("an event that always fails is set aside, and can be sent again", one_event_fails, world)
-    with bulk_world.World(nodes=3, steady_leaders=False) as world:
-        counter.run("concurrent requests stay in order and complete across a failover", concurrent_failover, world)
     with bulk_world.World(nodes=3, steady_leaders=False) as world:
         counter.run("no event is lost in outages of both sides", outages, world)
     counter.run("what the history has lost arrives as missing", lost_history)

@@ -10,16 +10,16 @@ import shutil
 import smtplib
 import subprocess
 import sys
-import tempfile
 
 import dkim
 
 import cases
 import certs
-import cluster as cluster_module
 import dns_responder
 import emails
 import harness
+import installed
+import netns
 import sink as sink_module
 from cases import expect, expect_equal, wait_until
 from tools import refusal
@@ -28,7 +28,7 @@ PAGE = harness.ROOT / "docs" / "guides" / "backup.md"
 ACCOUNT = "apikey"
 MARKER = "zebrafink-4711"  # The secret; nothing else would say this word.
 SENDER = "news@shop.example"
-KEY_FILE = "secrets.key"  # In each node's own directory.
+KEY_FILE = "secrets.key"
 POLICY = """# {number} {remark}
 mail_name: "mail{number}.shop.example"
 postmaster_address: "ops@shop.example"
@@ -43,15 +43,18 @@ REMARK = "why it is so " * 40_000
 class World:
     """What outlives the machines: the provider, DNS, what people know by heart, and what they have copied elsewhere."""
 
-    def __init__(self, folder: pathlib.Path, provider: sink_module.Sink, zone: dict, options: harness.NodeOptions):
-        self.folder = folder
+    def __init__(self, provider: sink_module.Sink, site: installed.Site):
+        self.folder = site.home
         self.provider = provider
-        self.zone = zone
-        self.options = options
+        self.site = site
+        self.nodes = site.nodes
         self.password = ""
         self.record = {"name": "", "value": ""}
-        self.old = cluster_module.Cluster(3, options, cluster_id="old")
-        self.new = cluster_module.Cluster(3, options, cluster_id="new")
+        self.old_id = ""
+
+    def install(self) -> None:
+        self.site.setup(*self.site.tls, "--submission")
+        self.site.grow()
 
     @property
     def backup(self) -> pathlib.Path:
@@ -76,7 +79,7 @@ def holdfast(*arguments: str | pathlib.Path) -> subprocess.CompletedProcess[str]
 
 
 def send(node: harness.Node, password: str, recipient: str) -> None:
-    with smtplib.SMTP("127.0.0.1", node.smtp_port, timeout=emails.SECONDS) as client:
+    with smtplib.SMTP(node.options.address, 587, timeout=emails.SECONDS) as client:
         context = certs.client_context()
         client.starttls(context=context)
         client.login("billing", password)
@@ -107,15 +110,15 @@ def expect_end_to_end(world: World, nodes: list[harness.Node], name: str) -> Non
 
 
 def people_make_something(world: World) -> None:
-    first, second, third = world.old.nodes
-    holdfast("secret", "key", "create", "--file", world.key)
-    for node in world.old.nodes:
-        shutil.copy(world.key, node.directory / KEY_FILE)
-    world.old.start()
+    world.install()
+    world.site.share_loopback()
+    first, second, third = world.nodes
+    world.old_id = world.site.cluster.status()["cluster_id"]
+    shutil.copy(first.etc / KEY_FILE, world.key)
     world.password = first.cli("user", "add", "billing", "--senders", "@shop.example").stdout.split()[-1]
     second.cli("secret", "set", "provider", input_text=MARKER + "\n")
     world.record = third.cli_json("dkim", "add", "shop.example")["key"]["records"][0]
-    world.zone[world.record["name"]] = dns_responder.Answer(
+    world.site.zone[world.record["name"]] = dns_responder.Answer(
         records=((dns_responder.TXT, world.record["value"]),))
     for number in range(2, VERSIONS + 1):
         text = POLICY.format(number=number, remark=REMARK, port=world.provider.port, account=ACCOUNT)
@@ -123,13 +126,13 @@ def people_make_something(world: World) -> None:
     first.cli("destination", "pause", "closed.example", "--for", "4h", "--reason", "they asked for it")
     wait_until(lambda: first.dkim_check("shop.example")[0]["state"] == "signing", 30,
                lambda: f"the key signs: {first.cli('dkim', 'list').stdout}", poll=0.3)
-    wait_until(lambda: all(node.status()["policy_version"] == str(VERSIONS) for node in world.old.nodes), 10,
+    wait_until(lambda: all(node.status()["policy_version"] == str(VERSIONS) for node in world.nodes), 10,
                "all nodes have the policy")
-    expect_end_to_end(world, world.old.nodes, "before")
+    expect_end_to_end(world, world.nodes, "before")
 
 
 def a_backup_has_no_secret(world: World) -> str:
-    node = world.old.nodes[2]
+    node = world.nodes[2]
     make, show = guided(world, "backup")
     node.cli(*make)
     expect_equal(world.backup.stat().st_mode & 0o7777, 0o600, "mode of the file")
@@ -138,7 +141,7 @@ def a_backup_has_no_secret(world: World) -> str:
         expect(word.encode() not in world.backup.read_bytes(), f"`{word}` stands in the file")
     shown = holdfast(*show).stdout
     for word in ("billing", "provider", "shop.example/", "6, 5, 4, 3, 2, 1", "destination/closed.example",
-                 "node2.test"):
+                 world.nodes[1].name):
         expect(word in shown, f"`{word}` in {shown}")
     [name] = holdfast("secret", "key", "list", "--file", world.key).stdout.split()
     expect(name in shown, f"the key {name} in {shown}")
@@ -149,7 +152,7 @@ def a_backup_has_no_secret(world: World) -> str:
 
 def every_night_a_file_comes_and_the_oldest_goes(world: World) -> str:
     """As the unit does it."""
-    node = world.old.nodes[0]
+    node = world.nodes[0]
     folder = world.folder / "nights"
     folder.mkdir()
     for day in (20, 21, 22):
@@ -165,26 +168,22 @@ def every_night_a_file_comes_and_the_oldest_goes(world: World) -> str:
 
 
 def another_key_is_refused_by_name(world: World) -> str:
-    for node in world.old.nodes:
-        node.kill()
-        shutil.rmtree(node.data)
-    for node in world.new.nodes:
-        holdfast("secret", "key", "create", "--file", node.directory / KEY_FILE)
-    world.new.start()
-    said = refusal(world.new.nodes[1], "restore", str(world.backup))
+    world.site.lose_machines()
+    world.install()
+    said = refusal(world.nodes[1], "restore", str(world.backup))
     [name] = holdfast("secret", "key", "list", "--file", world.key).stdout.split()
     expect(f"needs the secrets key {name}" in said, said)
-    expect("users" not in str(world.new.nodes[1].cli_json("user", "list").get("users") or ""), "nothing was restored")
-    for node in world.new.nodes:
-        if node is world.new.nodes[-1]:
-            lacking = refusal(world.new.nodes[1], "restore", str(world.backup))
-            expect("node 3 (node3.test) has a different one" in lacking, lacking)
-        holdfast("secret", "key", "add", world.key, "--file", node.directory / KEY_FILE)
+    expect("users" not in str(world.nodes[1].cli_json("user", "list").get("users") or ""), "nothing was restored")
+    for node in world.nodes:
+        if node is world.nodes[-1]:
+            lacking = refusal(world.nodes[1], "restore", str(world.backup))
+            expect(f"node 3 ({node.name}) has a different one" in lacking, lacking)
+        node.cli("secret", "key", "add", world.key)
     return said
 
 
 def broken_files_are_named(world: World) -> str:
-    node = world.new.nodes[0]
+    node = world.nodes[0]
     whole = world.backup.read_bytes()
     broken = world.folder / "broken"
     for content, why in ((b"", "is empty"), (whole[:-100], "is truncated: "), (whole[:-1] + b"?", "is damaged: "),
@@ -199,7 +198,7 @@ def broken_files_are_named(world: World) -> str:
 
 def a_restore_that_was_killed_is_finished(world: World) -> str:
     """The node ends as soon as another one has heard of the first part; another node goes on with the rest."""
-    first, second, _ = world.new.nodes
+    first, second, _ = world.nodes
     look, restore = guided(world, "restore")
     would = first.cli(*look).stdout
     # Both clusters began with the same first version.
@@ -220,7 +219,7 @@ def a_restore_that_was_killed_is_finished(world: World) -> str:
     # Nobody may lead for a moment.
     wait_until(finished, 30, lambda: f"the rest is restored: {said[-1].stderr}")
     first.start()
-    wait_until(lambda: all(node.status()["policy_version"] == str(VERSIONS) for node in world.new.nodes), 20,
+    wait_until(lambda: all(node.status()["policy_version"] == str(VERSIONS) for node in world.nodes), 20,
                "all nodes have the policy")
     again = second.cli(*restore).stdout
     expect("already present" in again, f"nothing is left to restore: {again}")
@@ -228,13 +227,13 @@ def a_restore_that_was_killed_is_finished(world: World) -> str:
 
 
 def all_is_as_it_was(world: World) -> str:
-    node = world.new.nodes[2]
+    node = world.nodes[2]
     history = [(int(one["version"]), one["comment"]) for one in node.cli_json("policy", "history")["versions"]]
     expect_equal(history[:-1], [(number, f"reason {number}") for number in range(VERSIONS, 1, -1)], "the history")
     expect_equal(history[-1][0], 1, "the oldest version")
     node.cli("destination", "resume", "closed.example")  # It would say if that were not paused.
-    wait_until(lambda: all(one.status()["ready"] for one in world.new.nodes), 20, "all nodes take mail")
-    expect_end_to_end(world, world.new.nodes, "after")
+    wait_until(lambda: all(one.status()["ready"] for one in world.nodes), 20, "all nodes take mail")
+    expect_end_to_end(world, world.nodes, "after")
     node.cli("policy", "rollback", "3")
     expect(node.cli("policy", "show").stdout.startswith("# 3 why"), "the policy after a rollback")
     said = refusal(node, "restore", str(world.backup))
@@ -242,7 +241,7 @@ def all_is_as_it_was(world: World) -> str:
     node.cli("restore", str(world.backup), "--force")
     expect(node.cli("policy", "show").stdout.startswith(f"# {VERSIONS} why"), "the policy after another restore")
     lines = node.cli_json("audit", "list", "--verb", "restore")["lines"]
-    expect(lines and all(line["detail"].startswith("backup of old, ") for line in lines), f"audit lines: {lines}")
+    expect(lines and all(line["detail"].startswith(f"backup of {world.old_id}, ") for line in lines), f"audit: {lines}")
     return lines[-1]["detail"]
 
 
@@ -259,21 +258,15 @@ CASES = (
 
 def main() -> int:
     counter = cases.from_arguments(__doc__)
-    zone: dict = {}
-    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name, \
-            dns_responder.Responder(zone, ttl=1) as dns:
-        certificate, key = certs.self_signed(name)
-        context = certs.server_context(certificate, key)
-        options = harness.NodeOptions(
-            listener_extra="roles: SUBMISSION", environment={"SSL_CERT_FILE": str(certificate)},
-            node_extra=f'tls {{ certificate_file: "{certificate}" key_file: "{key}" }}\n'
-                       f'secrets_key_file: "{KEY_FILE}"\nresolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n',
-            steady_leaders=False)
-        with sink_module.Sink(sink_module.SinkOptions(tls=context, accounts={ACCOUNT: MARKER})) as provider:
-            world = World(pathlib.Path(name), provider, zone, options)
-            with world.old, world.new:
-                for title, case in CASES:
-                    counter.run(title, case, world)
+    netns.require()
+    with installed.Site() as site:
+        site.dns.ttl = 1
+        options = sink_module.SinkOptions(tls=certs.server_context(site.certificate, site.key),
+                                          accounts={ACCOUNT: MARKER})
+        with sink_module.Sink(options) as provider:
+            world = World(provider, site)
+            for title, case in CASES:
+                counter.run(title, case, world)
     return counter.finish()
 
 

@@ -16,12 +16,13 @@ import guide
 import harness
 import netns
 import scripted_smtp
-from bulk_world import SECONDS, SENDER, TRUSTED, World
+from bulk_world import SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
+from installed_world import TRUSTED, World
 
 RECIPE = guide.block(harness.ROOT / "docs/guides/rules.md", '"masquerade"')
-OWN, NEIGHBOUR, UNTRUSTED = "192.0.2.10", "192.0.2.11", "127.0.0.99"  # In the test's own network namespace.
-HOST, RELAY = "relay.shop.example", "relay@shop.example"
+OWN, NEIGHBOUR, UNTRUSTED = "192.0.2.10", "192.0.2.11", netns.HUB  # In the test's own network namespace.
+HOST, RELAY = "relay1.shop.example", "relay@shop.example"
 COMMON = 'trusted_networks: "192.0.2.0/24" relay_domains { domain: "in.example" }\n'
 REST = "Date: Thu, 31 Dec 2026 10:00:00 +0000\r\nsubject:\t odd \r\n  fold\r\n"
 # As written, and the name that is meant.
@@ -152,7 +153,7 @@ def policy_check_names_the_rules_of_an_old_import(world: World) -> None:
 def local_sendmail_matches_loopback(world: World) -> None:
     world.set_policy(COMMON + 'rules { name: "r" clients: ["127.0.0.0/8", "::1"] redirect_to: "ops@shop.example" }')
     socket, settings = world.folder / "sendmail.sock", world.folder / "sendmail.conf"
-    settings.write_text(f'node: "{OWN}:2525"')
+    settings.write_text(f'node: "{OWN}:25"')
     signed = b"DKIM-Signature: h=from:to\r\nTo: root\r\n"
     with subprocess.Popen([harness.find_binary("ops/sendmail/mail-keeper"), "--outbox", world.folder / "outbox",
                            "--settings", settings, "--node-file", world.node.config, "--socket", socket],
@@ -166,7 +167,7 @@ def local_sendmail_matches_loopback(world: World) -> None:
             expect(OWN.encode() in content and signed + b"Cc: root@" in content, content)
         finally:
             spooler.terminate()
-    with smtplib.SMTP(OWN, 2525, "client.test", SECONDS, (NEIGHBOUR, 0)) as client:
+    with smtplib.SMTP(OWN, 25, "client.test", SECONDS, (NEIGHBOUR, 0)) as client:
         client.sendmail(SENDER, "john@far.example", "x")
     world.wait_for("john@far.example")
 
@@ -185,10 +186,8 @@ def the_primary_does_not_verify_an_address_with_its_own_route(world: World) -> N
 def main() -> int:
     counter = cases.from_arguments(__doc__)
     netns.require()
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    for address in (OWN, NEIGHBOUR):
-        subprocess.run(["ip", "address", "add", f"{address}/32", "dev", "lo"], check=True)
-    with World(node_extra=f'hostname: "{HOST}"\nlisteners {{ address: "{OWN}:2525" }}') as world:
+    with World(role="smarthost") as world:
+        world.site.add_clients(OWN, NEIGHBOUR)
         for case in (each_address_is_matched_on_its_own, odd_forms_keep_their_name_and_address,
                      any_field_is_unchanged_or_well_formed, signed_fields_and_untrusted_mail_are_not_repaired,
                      the_apis_and_mailings_follow_the_same_rules, a_rewrite_lets_no_other_sender_or_huge_header_pass,

@@ -5,8 +5,11 @@ import re
 import sys
 import urllib.parse
 
+import admin_protos
 import cases
 import connect_client
+import guide
+import harness
 import installed
 import netns
 from cases import HANG_SECONDS, expect, expect_equal, wait_until
@@ -27,6 +30,17 @@ def login_links_name_their_node(site: Site, _workstation: Machine) -> None:
         headers = {"Origin": f"https://{link.netloc}", "Connect-Protocol-Version": "1"}
         browser = connect_client.Client(link.netloc, headers, str(site.certificate))
         expect_equal(browser.call("Sessions/SessionLogin", link_token=link.fragment.split("/")[-1])[0], 200, "login")
+
+
+def the_guides_python_example_works(site: Site, workstation: Machine) -> None:
+    code = guide.block(harness.ROOT / "docs/guides/remote-administration.md", "import pathlib")
+    first = site.nodes[0]
+    says(workstation, f"cert admin --name guest --role viewer --ca {first.etc}/ca --admin-address {first.name}")
+    says(workstation, "context add guest --bundle guest.bundle")
+    says(workstation, "context export guest --out keys")
+    admin_protos.generate(workstation.directory)
+    run = workstation.run("env", "-i", sys.executable, "-c", code.replace("mx1.example.com", first.name))
+    expect(f"{site.nodes[1].name} UP" in run.stdout, run.stdout + run.stderr)
 
 
 def a_node_is_drained_from_anywhere(site: Site, workstation: Machine) -> None:
@@ -101,8 +115,8 @@ def main() -> int:
         says(workstation, f"cert admin --name ops --role operator --ca {first.etc}/ca --admin-address {first.name}")
         says(workstation, "context add prod --bundle ops.bundle")
         says(workstation, "context use prod")
-        for case in (login_links_name_their_node, a_node_is_drained_from_anywhere, no_node_is_guessed,
-                     only_the_named_node_restarts, another_node_is_rebuilt,
+        for case in (login_links_name_their_node, the_guides_python_example_works, a_node_is_drained_from_anywhere,
+                     no_node_is_guessed, only_the_named_node_restarts, another_node_is_rebuilt,
                      a_context_of_another_cluster_is_not_the_missing_one, a_node_that_was_never_heard_has_its_name):
             counter.run(case.__name__.replace("_", " "), case, site, workstation)
     return counter.finish()

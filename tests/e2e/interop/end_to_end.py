@@ -2,14 +2,13 @@
 requires SMTP AUTH accepts it.
 
 Listeners, policy, commands and clients are the blocks of the guides, read from their pages. Only what a reader puts in
-differs: names, addresses, ports and folders. How machines become a cluster is tried by tests/e2e/guides/grow.py.
+differs: names, addresses, ports and folders. The cluster is that of `holdfast setup` and `cluster grow`.
 
   ops/dev run tests/e2e/interop/end_to_end.py [--only NAME]
 """
 
 import base64
 import contextlib
-import dataclasses
 import pathlib
 import re
 import shlex
@@ -21,13 +20,14 @@ from collections.abc import Iterator
 
 import cases
 import certs
-import cluster as cluster_module
 import dkim_oracles
 import dns_responder
 import emails
 import guide
 import harness
 import in_nodemailer
+import installed
+import netns
 import npm
 import sink as sink_module
 import tools
@@ -54,22 +54,21 @@ def block(page: str, words: str, own: dict[str, str] | None = None) -> str:
 class Reader:
     """Who has a folder in place of /etc/holdfast, with the relay's certificate in it."""
 
-    def __init__(self, folder: pathlib.Path) -> None:
-        self.folder = folder
-        self.certificate, self.key = certs.self_signed(folder)
-        self.tls = certs.server_context(self.certificate, self.key)
+    def __init__(self, certificate: pathlib.Path, key: pathlib.Path) -> None:
+        self.folder, self.certificate = certificate.parent, certificate
+        self.tls = certs.server_context(certificate, key)
 
-    def run(self, commands: str, node: harness.Node | None = None, typed: str = "") -> str:
+    def run(self, commands: str, node: harness.Node, typed: str = "") -> str:
         """As a shell on that node would."""
-        program = [harness.find_binary("ops/cli/holdfast"), *(["--socket", str(node.socket)] if node else [])]
+        program = [harness.find_binary("ops/cli/holdfast"), "--socket", str(node.socket)]
         commands = commands.replace(" policy.textproto", " /etc/holdfast/policy.textproto")
         script = f'holdfast() {{ {shlex.join(program)} "$@"; }}\n' + commands.replace("/etc/holdfast", str(self.folder))
         return str(tools.run_client(["bash", "-ec", script], typed.encode()))
 
-    def send_by_nodemailer(self, port: int, password: str, recipient: str, starttls: bool = False,
+    def send_by_nodemailer(self, host: str, port: int, password: str, recipient: str, starttls: bool = False,
                            codes: tuple[int, ...] = (0,)) -> str:
-        program = block("users", "createTransport", {'"relay.example.com"': '"127.0.0.1"',
-                                                     "you@example.com": recipient})
+        program = block("nodemailer", "createTransport", {'"relay.example.com"': f'"{host}"',
+                                                          "you@example.com": recipient})
         if starttls:
             other = re.search(r"write `(.+?)` in place of `(.+?)`", (PAGES / "users.md").read_text())
             expect(other, "users.md says nothing of STARTTLS")
@@ -79,10 +78,10 @@ class Reader:
         environment = {**npm.environment(), "NODE_EXTRA_CA_CERTS": str(self.certificate), "SMTP_PASSWORD": password}
         return str(tools.run_client(["node", str(self.folder / "send.js")], environment=environment, codes=codes))
 
-    def send_by_msmtp(self, port: int, password: str, recipient: str) -> None:
+    def send_by_msmtp(self, host: str, port: int, password: str, recipient: str) -> None:
         row = re.search(r"^\| msmtp \| `(.+?)` \|$", (PAGES / "users.md").read_text(), re.M)
         expect(row, "users.md has no row for msmtp")
-        command = put_in(row.group(1), {"--host=relay.example.com": "--host=127.0.0.1", "--port=465": f"--port={port}"})
+        command = put_in(row.group(1), {"--host=relay.example.com": f"--host={host}", "--port=465": f"--port={port}"})
         tools.run_client([*shlex.split(command), "--file=/dev/null", f"--tls-trust-file={self.certificate}",
                           f"--passwordeval=printf %s '{password}'", f"--from=news@{DOMAIN}", "--", recipient],
                          stdin=f"From: News <news@{DOMAIN}>\nTo: {recipient}\nSubject: x\n\nGrüße\n".encode())
@@ -91,27 +90,10 @@ class Reader:
 @contextlib.contextmanager
 def new_reader() -> Iterator[Reader]:
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory:
-        yield Reader(pathlib.Path(directory))
+        yield Reader(*certs.self_signed(directory))
 
 
 # ---- The way -----------------------------------------------------------------------------------
-
-
-class Cluster(cluster_module.Cluster):
-    """With the listeners of users.md. `ports` of a node: which of ours stands for one of the page."""
-
-    def __init__(self, reader: Reader, options: harness.NodeOptions) -> None:
-        self._reader = reader
-        super().__init__(3, options)
-
-    def make_node(self, options: harness.NodeOptions) -> harness.Node:
-        ports = {port: harness.free_port() for port in (25, 587, 465)}
-        lines = block("users", "listeners {", {
-            "stored: true": f'certificate_file: "{self._reader.certificate}" key_file: "{self._reader.key}"',
-            **{f'"*:{theirs}"': f'"127.0.0.1:{ours}"' for theirs, ours in ports.items()}})
-        node = super().make_node(dataclasses.replace(options, node_extra=options.node_extra + lines))
-        node.ports = ports
-        return node
 
 
 def sign(reader: Reader, node: harness.Node, zone: dict) -> dict[str, str]:
@@ -126,9 +108,8 @@ def sign(reader: Reader, node: harness.Node, zone: dict) -> dict[str, str]:
 
 
 def use_provider(reader: Reader, node: harness.Node, provider: sink_module.Sink) -> None:
-    """providers/sendgrid.md, below the policy of smarthost.md. Clients here come from loopback, which is therefore
-    not trusted, and there is no mail server of our own."""
-    policy = re.sub(r'^(routes |trusted_networks: "(127\.|::1)).*\n', "", block("smarthost", "mail_name:"), flags=re.M)
+    """providers/sendgrid.md, below the policy of smarthost.md. There is no mail server of our own."""
+    policy = re.sub(r"^routes .*\n", "", block("smarthost", "mail_name:"), flags=re.M)
     route = block("providers/sendgrid", "routes {",
                   {"[smtp.sendgrid.net]": "[127.0.0.1]", "port: 587": f"port: {provider.port}"})
     (reader.folder / "policy.textproto").write_text(policy + route)
@@ -136,21 +117,25 @@ def use_provider(reader: Reader, node: harness.Node, provider: sink_module.Sink)
     expect(provider.logins()["accepted"] > 0, f"nobody logged in at the provider: {said}")
 
 
-def follow_the_guides(reader: Reader, nodes: Cluster, provider: sink_module.Sink, zone: dict) -> str:
-    first, second, third = nodes.nodes
+def follow_the_guides(reader: Reader, site: installed.Site, provider: sink_module.Sink) -> str:
+    first, second, third = site.nodes
+    exported, count = re.subn(r"(?ms)^services \{.*?^\}", f'services {{\n{block("users", "listeners {")}}}',
+                              first.cli("export").stdout)
+    expect_equal(count, 1, exported)
+    first.cli("apply", "-", input_text=exported)
     command, answer = block("users", "user add billing").splitlines()
     password = reader.run(command, first).split(answer.partition("hf_")[0])[1].split()[0]
     use_provider(reader, second, provider)
-    records = sign(reader, third, zone)
+    records = sign(reader, third, site.zone)
     recipients = []
-    for number, node in enumerate(nodes.nodes, 1):
+    for number, node in enumerate(site.nodes, 1):
         wait_until(lambda node=node: "billing" in node.cli("user", "list").stdout and
                    "signing" in node.cli("dkim", "list").stdout, emails.SECONDS, "user and key on each node")
         implicit, starttls, msmtp = (f"{way}{number}@far.example" for way in ("implicit", "starttls", "msmtp"))
-        for said in (reader.send_by_nodemailer(node.ports[465], password, implicit),
-                     reader.send_by_nodemailer(node.ports[587], password, starttls, starttls=True)):
+        for said in (reader.send_by_nodemailer(node.name, 465, password, implicit),
+                     reader.send_by_nodemailer(node.name, 587, password, starttls, starttls=True)):
             expect(said.startswith("250 "), f"nodemailer: {said}")
-        reader.send_by_msmtp(node.ports[465], password, msmtp)
+        reader.send_by_msmtp(node.name, 465, password, msmtp)
         recipients += [implicit, starttls, msmtp]
     wait_until(lambda: len(provider.records()) >= len(recipients), emails.SECONDS,
                lambda: f"{len(provider.records())} of {len(recipients)} messages; {first.status().get('warnings')}")
@@ -162,17 +147,13 @@ def follow_the_guides(reader: Reader, nodes: Cluster, provider: sink_module.Sink
 
 
 def from_login_to_login() -> str:
-    zone: dict = {}
-    with new_reader() as reader, dns_responder.Responder(zone, ttl=1) as dns:
-        secrets = reader.folder / "secrets.key"  # All nodes have this one folder: there is nothing to copy.
-        reader.run(block("secrets", "key create").splitlines()[0].partition("#")[0] + f" --file {secrets}")
-        options = harness.NodeOptions(
-            environment={"SSL_CERT_FILE": str(reader.certificate)},
-            node_extra=f'secrets_key_file: "{secrets}"\nresolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n')
-        with sink_module.Sink(sink_module.SinkOptions(tls=reader.tls, accounts={ACCOUNT: TOKEN})) as provider, \
-                Cluster(reader, options) as nodes:
-            nodes.start()
-            return follow_the_guides(reader, nodes, provider, zone)
+    with installed.Site() as site:
+        reader, site.dns.ttl = Reader(site.certificate, site.key), 1
+        site.setup(*site.tls, "--trust", "192.0.2.0/24")
+        site.grow()
+        site.share_loopback()
+        with sink_module.Sink(sink_module.SinkOptions(tls=reader.tls, accounts={ACCOUNT: TOKEN})) as provider:
+            return follow_the_guides(reader, site, provider)
 
 
 # ---- A server that does not know the user ------------------------------------------------------
@@ -204,13 +185,14 @@ def a_pretender_gets_nothing(offers: str, nonce: str, verdict: str, complaint: s
         listener.settimeout(emails.SECONDS)
         server = threading.Thread(target=pretend, args=(listener, offers, nonce, verdict, heard), daemon=True)
         server.start()
-        said = reader.send_by_nodemailer(listener.getsockname()[1], "hf_secret", "you@far.example", codes=(1,))
+        said = reader.send_by_nodemailer(*listener.getsockname(), "hf_secret", "you@far.example", codes=(1,))
         server.join(emails.SECONDS)
     expect_equal([line for line in heard if re.match("MAIL|AUTH (?!SCRAM)", line)], [], "what it has heard")
     expect(f"Error: {complaint}" in said, said)
 
 
 def main() -> int:
+    netns.require()
     logins, forged = "AUTH PLAIN LOGIN SCRAM-SHA-256", challenge(f"v={base64.b64encode(bytes(32)).decode()}")
     pretenders = {"a wrong signature": (logins, "{}x", forged, "the server's signature is wrong"),
                   "no signature": (logins, "{}x", "235 welcome", "SCRAM failed"),

@@ -10,10 +10,9 @@ import contextlib
 import email
 import http.client
 import json
-import pathlib
 import re
+import smtplib
 import sys
-import tempfile
 
 import dkim
 
@@ -21,7 +20,9 @@ import cases
 import dns_responder
 import emails
 import harness
+import installed
 import milter_kit
+import netns
 from cases import expect, expect_equal
 from rspamd_milter import GTUBE, SEALER, make_key, rspamd
 
@@ -30,20 +31,22 @@ GUIDE = harness.ROOT / "docs/guides/spam-filtering.md"
 
 class World:
     def __init__(self, stack):
-        self.folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp")))
+        site = stack.enter_context(installed.Site(local=True))
+        site.add_clients(milter_kit.NAMED, milter_kit.FORGED)
+        self.folder, self.sink = site.home, site.sink
         (self.folder / "arc").mkdir()
         self.texts = {f"arc._domainkey.{SEALER}": make_key(self.folder / "arc" / f"{SEALER}.arc.key"),
                       "one._domainkey.sender.example": make_key(self.folder / "sender.key"),
                       "sender.example": f"v=spf1 ip4:{milter_kit.NAMED} -all",
                       "_dmarc.sender.example": "v=DMARC1; p=quarantine"}
         answers = {name: dns_responder.Answer(((dns_responder.TXT, text),)) for name, text in self.texts.items()}
-        self.dns = dns = stack.enter_context(dns_responder.Responder({**milter_kit.DNS, **answers}))
+        site.zone.update({**milter_kit.DNS, **answers})
+        self.dns = dns = stack.enter_context(dns_responder.Responder(site.zone))
         port = stack.enter_context(rspamd(self.folder, dns.port, "rspamd_proxy", harness.ROOT / "ops/rspamd"))
-        self.node, self.sink = stack.enter_context(harness.node_with_sink(
-            listener_extra='roles: MX proxy_from: "127.0.0.1"',
-            node_extra=f'hostname: "mx2.example.net"\nresolver {{ forwarders: "127.0.0.1:{dns.port}" }}\n',
-            policy_extra='postmaster_address: "admin@one.test"\nrelay_domains { domain: "one.test" }\n'
-                         + re.search("^milters .*", GUIDE.read_text(), re.M)[0].replace("11332", str(port))))
+        self.node = site.setup("--domain", "one.test", "--next-hop", site.next_hop, role="backup-mx",
+                               name="mx2.example.net")
+        site.apply_policy(self.node.cli("policy", "show").stdout
+                          + re.search("^milters .*", GUIDE.read_text(), re.M)[0].replace("11332", str(port)))
 
     def submit(self, client, body=b"Hello.\r\n", signed=True):
         """(id, reply)"""
@@ -51,7 +54,9 @@ class World:
         content = content.replace(b"@back.test", b"@sender.example")
         if signed:
             content = dkim.sign(content, b"one", b"sender.example", (self.folder / "sender.key").read_bytes()) + content
-        return identity, milter_kit.submit(self.node.smtp_port, content, client, sender="sender@sender.example")
+        with smtplib.SMTP(netns.HUB, 25, "client.test", milter_kit.SECONDS, (client, 0)) as session:
+            session.ehlo()
+            return identity, milter_kit.transact(session, content, "sender@sender.example")
 
     def relayed(self, client, **arguments):
         identity, reply = self.submit(client, **arguments)
@@ -113,6 +118,7 @@ def the_guides_primary_trusts_the_relay(world):
 
 def main():
     counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
+    netns.require()
     with contextlib.ExitStack() as stack:
         world = World(stack)
         for case in (genuine_mail_is_sealed, forged_mail_is_marked, gtube_is_refused, conversion_breaks_the_seal,

@@ -46,8 +46,6 @@ class Answer:
 class World:
     """`policy`: more lines of the policy. `options`: harness.NodeOptions. `https`: the API uses `world.certificate`."""
 
-    mx_address = "127.0.0.1"
-
     def __init__(self, nodes=1, policy="", sink_options=sink.SinkOptions(), https=False, **options):
         self._count, self._sink_options, self._https = nodes, sink_options, https
         self._options = harness.NodeOptions(**{
@@ -127,6 +125,9 @@ class World:
         cases.wait_until(lambda: self.node.dkim_check(domain)[0]["state"] == "signing", SECONDS, "it signs", poll=0.3)
         return {record["name"]: record["value"]}
 
+    def address(self, node):
+        return node.options.address
+
     def url(self, node=None):
         return f"{'https' if self._https else 'http'}://127.0.0.1:{(node or self.node).api_port}"
 
@@ -136,9 +137,9 @@ class World:
         fields = {"Authorization": f"Bearer {key}"} if key else {}
         if body is not None and not isinstance(body, bytes):
             body, fields["Content-Type"] = json.dumps(body).encode(), "application/json"
-        port = (node or self.node).api_port
-        connection = (http.client.HTTPSConnection("127.0.0.1", port, timeout=SECONDS, context=certs.client_context())
-                      if self._https else http.client.HTTPConnection("127.0.0.1", port, timeout=SECONDS))
+        host, port = self.address(node or self.node), (node or self.node).api_port
+        connection = (http.client.HTTPSConnection(host, port, timeout=SECONDS, context=certs.client_context())
+                      if self._https else http.client.HTTPConnection(host, port, timeout=SECONDS))
         with contextlib.closing(connection):
             connection.request(method, path, body, {**fields, **(headers or {})})
             response = connection.getresponse()
@@ -147,9 +148,10 @@ class World:
     def smtp_port(self, node, _user):
         return node.smtp_port
 
-    def smtp(self, user=USER, node=None, source="127.0.0.1"):
+    def smtp(self, user=USER, node=None, source=""):
         """An smtplib client after STARTTLS, logged in unless `user` is None."""
-        client = smtplib.SMTP("127.0.0.1", self.smtp_port(node or self.node, user), local_hostname="client.test",
+        node = node or self.node
+        client = smtplib.SMTP(self.address(node), self.smtp_port(node, user), local_hostname="client.test",
                               timeout=SECONDS, source_address=(source, 0))
         client.starttls(context=certs.client_context())
         client.ehlo()

@@ -23,6 +23,7 @@ import threading
 
 import cases
 import certs
+import cluster
 import dns_responder
 import guide_site
 import harness
@@ -36,6 +37,7 @@ STARTED = re.compile("event=(not_)?ready ")
 # As in holdfastd.service.
 AS_SERVICE = ("setpriv", "--reuid=holdfast", "--regid=holdfast", "--clear-groups", "--inh-caps=+net_bind_service",
               "--ambient-caps=+net_bind_service", "env", "-C", guide_site.DATA, "HOLDFAST_SUPERVISED=1")
+TO_LOOPBACK = "10.231.0.253"  # The test's address for what share_loopback() forwards.
 
 
 @functools.cache
@@ -60,7 +62,7 @@ class Machine(harness.Node):
 
     def __init__(self, name: str, address: str, enter: tuple[str, ...], environment: dict[str, str]):
         super().__init__(harness.NodeOptions(address=address, enter=enter, defaults=True, environment=environment))
-        self.name, self.address, self.smtp_port, self.http_port = name, address, 25, 7080
+        self.name, self.address, self.smtp_port, self.http_port, self.api_port = name, address, 25, 7080, 443
         for unused in self.directory.iterdir():
             unused.unlink()
         self.etc = self.directory / "etc"
@@ -143,6 +145,21 @@ class Machine(harness.Node):
         return self.process.poll() is None
 
 
+class Cluster(cluster.Cluster):
+    """The questions and waits of cluster.Cluster, for the nodes of a Site."""
+
+    def __init__(self, nodes: list[Machine]):
+        super().__init__(0, harness.NodeOptions(defaults=True))
+        self.nodes = nodes
+
+
+def translate(enter: tuple[str, ...], **rules: str) -> None:
+    """Adds a NAT rule for each hook to a network namespace, and lets packets pass between loopback and other links."""
+    must(*enter, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/conf/all/route_localnet")
+    chains = "".join(f"chain {hook} {{ type nat hook {hook} priority 0; {rule}; }}\n" for hook, rule in rules.items())
+    must(*enter, "nft", "-f", "-", input=f"table ip loopback {{\n{chains}}}\n")
+
+
 class Site(contextlib.ExitStack):
     """Node N is relayN.DOMAIN at 10.231.0.N, and `shared_name` has the addresses of the first three.
 
@@ -155,6 +172,7 @@ class Site(contextlib.ExitStack):
         install_programs()
         self._local, self._domain = local, domain
         self.nodes: list[Machine] = []
+        self.cluster = Cluster(self.nodes)
         self.shared_name = f"relay.{domain}"
         self.links = self.enter_context(netns.Links())
         self.callback(must, "ip", "link", "del", "hub")
@@ -168,8 +186,8 @@ class Site(contextlib.ExitStack):
         self.zone = {name: dns_responder.Answer(tuple((dns_responder.A, one) for one in own))
                      for name, own in hosts.items()}
         self.dns = self.enter_context(dns_responder.Responder(self.zone, netns.HUB, 53))
-        self.certificate, key = certs.self_signed(self.home, self.shared_name, more_names=tuple(hosts)[:-1])
-        self.tls = ("--tls-file", str(self.certificate), str(key))
+        self.certificate, self.key = certs.self_signed(self.home, self.shared_name, more_names=tuple(hosts)[:-1])
+        self.tls = ("--tls-file", str(self.certificate), str(self.key))
         self.environment = {"SSL_CERT_FILE": str(self.certificate), **(environment or {})}
 
     def add_machine(self, name: str = "") -> Machine:
@@ -195,6 +213,34 @@ class Site(contextlib.ExitStack):
             shutil.move(first.directory / bundle, node.directory)
             node.cli("setup", "--bundle", bundle)
         self.wait_healthy()
+
+    def lose_machines(self) -> None:
+        """The next machines get their names and addresses."""
+        for node in self.nodes:
+            node.kill()
+        self.nodes.clear()
+
+    def add_clients(self, *addresses: str) -> None:
+        """Gives the test these addresses too, and the present machines a route to them."""
+        for address in addresses:
+            must("ip", "address", "add", f"{address}/32", "dev", "hub")
+            for node in () if self._local else self.nodes:
+                must(*node.options.enter, "ip", "route", "add", address, "via", netns.HUB)
+
+    def share_loopback(self) -> None:
+        """The nodes reach the test's servers on 127.0.0.1 as if each machine ran them. Only for the kernel's ports."""
+        must("ip", "address", "add", f"{TO_LOOPBACK}/32", "dev", "hub")
+        translate((), prerouting=f"ip daddr {TO_LOOPBACK} dnat to 127.0.0.1", input="ct status dnat snat to 127.0.0.1")
+        for node in self.nodes:
+            translate(node.options.enter, output=f"ip daddr 127.0.0.1 tcp dport >= 32768 dnat to {TO_LOOPBACK}",
+                      postrouting="ct status dnat masquerade")
+
+    def apply_policy(self, text: str) -> None:
+        """Returns when all running nodes have it."""
+        first, *others = self.cluster.running()
+        first.cli("policy", "apply", "-", input_text=text)
+        cases.wait_until(lambda: all(node.status()["policy_version"] == first.status()["policy_version"]
+                                     for node in others), cases.HANG_SECONDS, "all nodes have the policy")
 
     def wait_healthy(self) -> None:
         def is_healthy(node: Machine) -> bool:

@@ -1,13 +1,12 @@
-"""A private rbldnsd, which serves DNS blocklists on a loopback port.
+"""A private rbldnsd, which serves DNS blocklists as the name server at ADDRESS. Use it in a network namespace.
 
-    with Rbldnsd({"bl.test": "192.0.2.7 :127.0.0.2:listed\\n"}) as server: server.port
+    with Rbldnsd({"bl.test": "192.0.2.7 :127.0.0.2:listed\\n"}) as server: server.log_text()
 """
 
 import os
 import pathlib
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 
@@ -15,6 +14,7 @@ import cases
 import unpacked
 
 PROGRAM = "holdfast-unpacked/rbldnsd/usr/sbin/rbldnsd"
+ADDRESS = "127.0.0.53"
 
 
 class Rbldnsd:
@@ -27,13 +27,10 @@ class Rbldnsd:
         for zone, text in zones.items():
             (self._directory / zone).write_text(text)
             (self._directory / zone).chmod(0o644)
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-            probe.bind(("127.0.0.1", 0))
-            self.port: int = probe.getsockname()[1]
         user = ["-u", "nobody"] if os.getuid() == 0 else []
         with open(self._log, "wb") as log:
             self._process = subprocess.Popen(
-                [str(unpacked.find(PROGRAM)), "-n", *user, "-w", str(self._directory), "-b", f"127.0.0.1/{self.port}",
+                [str(unpacked.find(PROGRAM)), "-n", *user, "-w", str(self._directory), "-b", ADDRESS,
                  "-t", "1", "-l", "+-", *(f"{zone}:ip4trie:{zone}" for zone in zones)],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 

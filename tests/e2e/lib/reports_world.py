@@ -40,9 +40,10 @@ def arf(original, kind="abuse"):
     return _report("feedback-report", f"Feedback-Type: {kind}\nUser-Agent: test/1\nVersion: 1", original)
 
 
-def send_report(world, recipient, content, node=None):
+def send_report(world, recipient, content, node=None, source=""):
     """As an untrusted client. Raises smtplib's error unless the node answers 250."""
-    with smtplib.SMTP("127.0.0.1", (node or world.node).smtp_port, "mx.people.test", timeout=SECONDS) as client:
+    node = node or world.node
+    with smtplib.SMTP(node.options.address, node.smtp_port, "mx.people.test", SECONDS, (source, 0)) as client:
         client.sendmail("", [recipient], content)
 
 

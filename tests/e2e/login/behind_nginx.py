@@ -13,11 +13,10 @@ import sys
 import time
 
 import cases
-import certs
-import cluster
+import dns_responder
 import guide
-import harness
-import tools
+import installed
+import netns
 import unpacked
 from cases import expect, expect_equal, wait_until
 from visitor import Visitor, invite, totp
@@ -35,40 +34,46 @@ def from_guide(words, replacements):
 
 
 class Site:
-    """nginx serves the console at /mail/, and with single sign-on at /sso/. Node 3 has no secrets key yet."""
+    """nginx serves the console at /mail/ of the shared name, and with single sign-on at /sso/.
 
-    def __init__(self, nodes):
-        self.nodes, self.directory = nodes, nodes[0].directory
-        self.port, self.ports = harness.free_port(), [harness.free_port() for _ in nodes]
-        self.certificate, self.key = certs.self_signed(self.directory, "relay.example.com")
-        self.url = f"https://127.0.0.1:{self.port}/mail/"
-        tools.create_secrets_key(self.directory / "secrets.key")
-        shutil.copy(self.directory / "secrets.key", nodes[1].directory)
-        (self.directory / "sso.secret").touch(0o600)
-        (self.directory / "sso.secret").write_text(PROXY_SECRET + "\n")
-        sso = from_guide("sso {", {"10.0.0.5": "127.0.0.1", "/etc/holdfast": self.directory})
-        for node, port in zip(nodes, self.ports):
-            with node.config.open("a") as config:
-                config.write(f'secrets_key_file: "secrets.key" '
-                             f'console {{ address: "127.0.0.1:{port}" url: "{self.url}" '
-                             f'tls {{ certificate_file: "{self.certificate}" key_file: "{self.key}" }} {sso} }}\n')
+    Node 3 has lost its secrets key. Only the first secret checks that, so the certificate is not a stored one."""
+
+    def __init__(self, site):
+        self.nodes, self.directory, self.certificate, self.key = site.nodes, site.home, site.certificate, site.key
+        self.url = f"https://{site.shared_name}/mail/"
+        site.zone[site.shared_name] = dns_responder.Answer(((dns_responder.A, netns.HUB),))
+        first = site.setup("--next-hop", site.next_hop)
+        site.grow()
+        for node in self.nodes:
+            (node.etc / "sso.secret").touch(0o600)
+            (node.etc / "sso.secret").write_text(PROXY_SECRET + "\n")
+            shutil.chown(node.etc / "sso.secret", "holdfast")
+        shutil.chown(self.key, "holdfast")
+        (self.nodes[2].etc / "secrets.key").rename(self.nodes[2].etc / "aside.key")
+        tls = f'tls {{ certificate_file: "{self.certificate}" key_file: "{self.key}" }}'
+        proxy = {"10.0.0.5": netns.HUB}
+        console = from_guide("forwarded_from", {**proxy, " }": f" {tls} {from_guide('sso {', proxy)} }}"})
+        exported = first.cli("export").stdout
+        first.cli("apply", "-", input_text=exported.replace("\nservices {", f"\nservices {{\n{console}"))
+        site.wait_healthy()
+        self.cluster_id = site.cluster.status()["cluster_id"]
 
     def visit(self, url=None, headers=None):
         return Visitor(url or self.url, self.certificate, headers)
 
     def direct(self, number):
-        return f"https://127.0.0.1:{self.ports[number - 1]}/"
+        return f"https://{self.nodes[number - 1].name}:7443/"
 
     def proxy_listens(self):
         with socket.socket() as probe:
-            return probe.connect_ex(("127.0.0.1", self.port)) == 0
+            return probe.connect_ex((netns.HUB, 443)) == 0
 
     @contextlib.contextmanager
     def nginx(self):
         text = from_guide("upstream", {
-            "listen 443": f"listen 127.0.0.1:{self.port}", "/etc/nginx/relay.crt": self.certificate,
+            "/etc/nginx/relay.crt": self.certificate,
             "/etc/nginx/relay.key": self.key, "/etc/ssl/certs/ca-certificates.crt": self.certificate,
-            **{f"10.0.0.{11 + index}:7443": f"127.0.0.1:{port}" for index, port in enumerate(self.ports)}})
+            **{f"10.0.0.{11 + index}": node.address for index, node in enumerate(self.nodes)}})
         text = text.rstrip().removesuffix("}")
         sso = from_guide("auth_basic", {"/etc/nginx": self.directory, "SECRET": PROXY_SECRET})
         text += text[text.index("location"):].replace("/mail/ {", "/sso/ {" + sso) + "}"
@@ -94,8 +99,9 @@ class Site:
 def the_first_account_needs_the_key_on_all_nodes(site):
     def add():
         return site.nodes[0].cli("admin", "add", "first", "--role", "viewer", check=False).stderr
-    wait_until(lambda: "node 3 (node3.test) has none" in add(), SECONDS, "the refusal", poll=0.5)
-    shutil.copy(site.directory / "secrets.key", site.nodes[2].directory)
+    last = site.nodes[2]
+    wait_until(lambda: f"node 3 ({last.name}) has none" in add(), SECONDS, "the refusal", poll=0.5)
+    (last.etc / "aside.key").rename(last.etc / "secrets.key")
     wait_until(lambda: "Send this invitation" in add(), SECONDS, "the invitation", poll=0.5)
 
 
@@ -121,7 +127,8 @@ def all_nodes_refuse_a_used_code_and_a_removed_account(site):
     browser.log_in("carol", code=code)
     site.catch_up(2, 3)
     site.visit(site.direct(2)).refused_login("carol", code=code)
-    tabs = [browser.copy(site.direct(number)) for number in (1, 2, 3)]
+    cookie = {"Cookie": "; ".join(f"{one.name}={one.value}" for one in browser.cookies)}
+    tabs = [site.visit(site.direct(number), cookie) for number in (1, 2, 3)]
     expect_equal([tab.role() for tab in tabs], ["VIEWER"] * 3, "the session on each node")
     site.nodes[0].cli_json("admin", "remove", "carol")
     removed = time.monotonic()
@@ -139,7 +146,7 @@ def sessions_and_logins_outlive_the_quorum(site):
     browser, last = site.visit(), site.nodes[2]
     site.visit().accept(invite(site.nodes[0], "dave"))
     secret = browser.accept(invite(site.nodes[0], "anna"), with_totp=True)
-    expect(browser.set_cookie.startswith("__Host-holdfast-trial=")
+    expect(browser.set_cookie.startswith(f"__Host-holdfast-{site.cluster_id}=")
            and browser.set_cookie.endswith("; Path=/; Max-Age=43200; HttpOnly; SameSite=Strict; Secure"),
            browser.set_cookie)
     site.catch_up(2, 3)
@@ -159,17 +166,17 @@ def sessions_and_logins_outlive_the_quorum(site):
 def accounts_survive_a_recovery(site):
     last = site.nodes[2]
     last.kill()
-    last.cli("cluster", "recover", "--config", str(last.config), "--accept-loss", "--yes-i-accept-loss", "trial",
-             "--daemon", harness.find_binary("node/holdfastd"))
+    last.cli("cluster", "recover", "--config", "/etc/holdfast/node.textproto", "--accept-loss",
+             "--yes-i-accept-loss", site.cluster_id)
     last.start()
     site.visit(site.direct(3)).log_in("dave")
 
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with cluster.Cluster(3, harness.NodeOptions(steady_leaders=False)) as nodes:
-        site = Site(nodes.nodes)
-        nodes.start()
+    netns.require()
+    with installed.Site() as machines:
+        site = Site(machines)
         with site.nginx():
             for case in (the_first_account_needs_the_key_on_all_nodes, single_sign_on_needs_the_secret_and_an_account,
                          all_nodes_refuse_a_used_code_and_a_removed_account, sessions_and_logins_outlive_the_quorum,

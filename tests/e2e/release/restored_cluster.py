@@ -1,21 +1,19 @@
 """A backup alone takes three new nodes to the old cluster's export, and to its behaviour, by docs/guides/backup.md."""
 
-import concurrent.futures
 import re
+import shutil
 import sys
 
-import bulk_world
 import cases
-import cluster
 import dkim_oracles
 import features
 import harness
-import rebuilds
+import installed_world
+import netns
 import reports_world
 from bulk_world import SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
 
-SUPERVISED = {"HOLDFAST_SUPERVISED": "1", "no_proxy": "*"}
 POLICY = features.POLICY.replace("BULK", 'BULK unsubscribe_url: "https://mail.shop.example"') + """
 rules { name: "mark" add_headers: "X-Site: one" }  # A comment.
 """
@@ -25,7 +23,7 @@ users { name: "billing" password { file: "secret" } networks: "127.0.0.0/8" rate
 dkim { domain: "other.example" selector: "own" bits: 1024 ed25519: true }
 webhooks { name: "crm" url: "URL/token" secret { file: "secret" } types: "delivered" }
 administrators { name: "anna" role: "operator" }
-members { hostname: "node2.test" source_addresses: "192.0.2.2" }
+members { hostname: "relay2.shop.example" source_addresses: "192.0.2.2" }
 """
 
 
@@ -49,23 +47,20 @@ class Trial:
         return ([key["records"] for key in node.cli_json("dkim", "list", "other.example")["keys"]],
                 node.cli("suppression", "export").stdout)
 
-    def restore(self, new):
-        old, self.world.nodes = self.world.nodes, new.nodes
-        for node in old:
-            node.kill()
-        new.start()
-        node = self.world.node
-        node.wait_admin_service()
-        said = node.cli("restore", self.backup).stdout
+    def restore(self):
+        """Without the options for TLS and ports, which the backup's members bring back."""
+        site = self.world.site
+        key = shutil.copy(self.world.node.etc / "secrets.key", self.world.folder)
+        site.lose_machines()
+        node = site.add_machine()
+        said = node.cli("setup", "--restore", self.backup, "--secrets-key", key, "--role", "bulk", "--hostname",
+                        node.name, "--yes").stdout
         expect("--members" in said, said)
+        site.grow()
         members = node.cli("backup", "show", self.backup, "--members").stdout
         expect("may be truncated" in self.apply(members, "--prune", check=False).stderr, "--prune was accepted")
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            run = pool.submit(self.apply, members, "--adopt")
-            wait_until(lambda: any(map(rebuilds.supervise, new.nodes)) or run.done(), 300, "the restarts")
-            run.result()
-        for node, former in zip(new.nodes, old):
-            node.smtp_port, node.http_port, node.api_port = former.smtp_port, former.http_port, former.api_port
+        self.apply(members)
+        site.wait_healthy()
 
     def nothing_differs(self):
         for node in self.world.nodes:
@@ -99,13 +94,10 @@ class Trial:
 
 def main():
     counter = cases.Cases()
-    with reports_world.Receiver() as receiver, bulk_world.World(3, POLICY, environment=SUPERVISED,
-                                                                steady_leaders=False) as world, \
-            cluster.Cluster(3, harness.NodeOptions(node_extra=world.cluster.options.node_extra,
-                                                   environment=SUPERVISED,
-                                                   steady_leaders=False), cluster_id="new") as new:
+    netns.require()
+    with installed_world.World(3, POLICY) as world, reports_world.Receiver() as receiver:
         trial = Trial(world, receiver)
-        if counter.run("restore", trial.restore, new):
+        if counter.run("restore", trial.restore):
             counter.run("nothing differs", trial.nothing_differs)
             counter.run("old ports, keys and links work", trial.old_ports_keys_and_links_work)
     return counter.finish()

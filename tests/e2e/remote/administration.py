@@ -346,14 +346,6 @@ def top_sorts_and_shows_details(fleet):
     expect("\x1b" not in fleet.run("--context", "guest", "top", says="zebra.test"), "plain text without a terminal")
 
 
-def the_guides_python_example_works(fleet):
-    guide = (harness.ROOT / "docs/guides/remote-administration.md").read_text()
-    code = re.search(r"```\n(import pathlib.*?)```", guide, re.S)[1].replace("mx1.example.com", host(1))
-    fleet.run("context", "export", "guest", "--out", "keys")
-    run = subprocess.run([sys.executable, "-c", code], cwd=fleet.home, env={}, capture_output=True, text=True)
-    expect(f"{host(2)} UP" in run.stdout, run.stdout + run.stderr)
-
-
 FAULTS = (a_change_whose_answer_is_lost_is_not_repeated, each_role_against_each_method_while_a_node_is_down,
           a_context_skips_a_frozen_node, a_later_page_of_a_queue_action_waits_for_a_slow_group)
 
@@ -365,7 +357,7 @@ def prepare(fleet, _options):
     for name in ("ops1", "desk", "guest"):
         fleet.run("context", "export", name, "--out", name)
     fleet.methods = admin_protos.generate(fleet.home)
-    return (every_method_declares_a_role, the_guides_python_example_works, an_administrator_is_no_peer,
+    return (every_method_declares_a_role, an_administrator_is_no_peer,
             a_node_certificate_still_administers, wrong_input_names_its_cause, policy_edit_applies_or_keeps_the_file,
             a_context_is_current_only_after_context_use,
             a_revocation_holds_on_all_nodes_and_ends_streams, top_sorts_and_shows_details, health_follows_readiness,
