@@ -60,6 +60,17 @@ Parts Divide(std::string_view content) {
   return {content.substr(0, at), content.substr(at)};
 }
 
+// "root <>" is what a script writes if its variable for the address is empty. It names root.
+smtp::AddressList ReadGivenAddresses(std::string_view text) {
+  constexpr std::string_view kNothing = "<> \t\r\n";
+  smtp::AddressList list = smtp::ReadAddressList(text);
+  const size_t begin = text.find_first_not_of(kNothing);
+  if (!list.addresses.empty() || begin == std::string_view::npos) return list;
+  smtp::AddressList inner =
+      smtp::ReadAddressList(text.substr(begin, text.find_last_not_of(kNothing) + 1 - begin));
+  return inner.addresses.empty() ? list : inner;
+}
+
 // Returns the entry on one line, of limited length, and in UTF-8.
 std::string PrintableEntry(std::string_view entry) {
   std::string text(entry.substr(0, kInvalidRecipientBytesMax));
@@ -125,7 +136,7 @@ class Writer {
       if (!parameters.empty()) message_.recipient_parameters.emplace(recipient, parameters);
       to.push_back(std::move(recipient));
     };
-    smtp::AddressList list = smtp::ReadAddressList(text);
+    smtp::AddressList list = ReadGivenAddresses(text);
     for (smtp::ListedAddress& listed : list.addresses) {
       add(message_.recipients, WithoutLocalhost(std::move(listed.address)));
     }
@@ -141,9 +152,16 @@ class Writer {
       return;
     }
     if (options_.sender->empty() || *options_.sender == "<>") return;
-    const smtp::AddressList list = smtp::ReadAddressList(*options_.sender);
-    if (list.addresses.size() != 1 || !list.odd.empty()) {
-      message_.problem = "-f: `" + *options_.sender + "` is not a valid address";
+    const std::string& text = *options_.sender;
+    smtp::AddressList list = ReadGivenAddresses(text);
+    // An open comment, and words after the angle brackets, name no second sender.
+    std::erase_if(list.odd, [](std::string_view entry) { return entry.starts_with('('); });
+    const bool is_one_entry = std::ranges::count(text, '<') == 1 &&
+                              text.find_first_of(",;", text.find('>')) == text.npos &&
+                              !list.addresses.empty() &&
+                              list.addresses.front().written.data() > &text[text.find('<')];
+    if ((list.addresses.size() != 1 && !is_one_entry) || !list.odd.empty()) {
+      message_.problem = "-f: `" + text + "` is not a valid address";
       return;
     }
     const smtp::ListedAddress& sender = list.addresses.front();

@@ -98,6 +98,25 @@ TEST(MessageBuilderTest, TheSenderIsWhomTheCallerNames) {
             "-f: `John Doe` is not a valid address");
 }
 
+TEST(MessageBuilderTest, OddArgumentsOfEarlierReleasesKeepTheirMeaning) {
+  Options options;
+  options.recipients = {"root <>"};
+  const auto build = [&options](const char* sender) {
+    options.sender = sender;
+    return BuildMessage(options, kFacts, "\nHi\n");
+  };
+  for (const char* sender : {"a@x.example (b@y.example", "Jo <a@x.example> (b@y.example",
+                             "<a@x.example> b@y.example", "a@x.example <>"}) {
+    EXPECT_EQ(build(sender).problem, "") << sender;
+    EXPECT_EQ(build(sender).sender, "a@x.example") << sender;
+  }
+  EXPECT_EQ(build("cron <>").sender, build("cron").sender);
+  EXPECT_EQ(build("cron").recipients, Words{"root"});
+  for (const char* sender : {"a@x.example b@y.example", "a@x.example, <b@y.example>",
+                             "<a@x.example>, b@y.example", "Jo <a b>", "(b@y.example"})
+    EXPECT_NE(build(sender).problem, "") << sender;
+}
+
 TEST(MessageBuilderTest, AnInvalidEntryDoesNotStopTheOthers) {
   const BuiltMessage letter =
       FromHeader("To: Undisclosed\n Recipients, jane@\nBcc: a@x.example\n\nHi\n");
