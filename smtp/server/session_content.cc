@@ -187,12 +187,18 @@ bool SessionCore::InspectHeader(size_t bytes) {
   if (const HeaderEdits& edits = transaction_->decision.header; !edits.empty()) {
     const size_t begin = final_.trace_header_bytes;
     std::vector<MatchedAddress> matched;
-    const std::string edited =
-        EditHeader(std::string_view(gathered_).substr(begin, bytes), edits, &matched);
+    const std::string_view header = std::string_view(gathered_).substr(begin, bytes);
+    std::string edited = EditHeader(header, edits, &matched);
     if (edited.size() > std::max<size_t>(bytes, options_.limits.header_bytes_max)) {
-      sink_refusal_ = Reply(552, {5, 3, 4}, RefusalReason::kTooLarge,
-                            "Message header section is too large after rewriting");
-      return true;
+      // Only `rewrite_of` may refuse: clients rely on the limit as received for all other edits.
+      if (!matched.empty()) {
+        sink_refusal_ = Reply(552, {5, 3, 4}, RefusalReason::kTooLarge,
+                              "Message header section is too large after rewriting");
+        return true;
+      }
+      HeaderEdits required = edits;
+      required.bare_name_domain.clear();
+      edited = EditHeader(header, required);
     }
     for (const MatchedAddress& one : matched) {
       if (std::ranges::count(final_.header_rules, one.rewrite->rule) == 0)

@@ -141,6 +141,17 @@ def a_rewrite_lets_no_other_sender_or_huge_header_pass(world: World) -> None:
             expect_equal(client.data(f"{header}\r\n\r\nx\r\n")[0], code, header[:60])
 
 
+def a_header_within_the_limit_passes_the_edits_of_earlier_releases(world: World) -> None:
+    names = "To: " + ("a," * 400 + "\r\n ") * 200 + "a"
+    world.set_policy(COMMON)
+    expect(names.encode() in relay(world, [names])[0].content, "the names are too many for a domain, and have changed")
+    world.set_policy(COMMON + f'rules {{ name: "r" rewrite_sender: "{RELAY}" }}')
+    author = "From: a@b.c\r\n"
+    filler = "X-A: " + ("a" * 61 + "\r\n ") * ((1 << 14) - 3) + "a"
+    filler += "a" * ((1 << 20) - len(f"{author}{filler}\r\n{REST}\r\n"))
+    expect_fields(relay(world, [author + filler])[0].content, From=[("", RELAY)])
+
+
 def policy_check_names_the_rules_of_an_old_import(world: World) -> None:
     path = world.folder / "old.textproto"
     for more in ("", 'rewrite_in: "From"'):
@@ -191,6 +202,7 @@ def main() -> int:
         for case in (each_address_is_matched_on_its_own, odd_forms_keep_their_name_and_address,
                      any_field_is_unchanged_or_well_formed, signed_fields_and_untrusted_mail_are_not_repaired,
                      the_apis_and_mailings_follow_the_same_rules, a_rewrite_lets_no_other_sender_or_huge_header_pass,
+                     a_header_within_the_limit_passes_the_edits_of_earlier_releases,
                      policy_check_names_the_rules_of_an_old_import, local_sendmail_matches_loopback,
                      the_primary_does_not_verify_an_address_with_its_own_route):
             counter.run(case.__name__.replace("_", " "), case, world)
