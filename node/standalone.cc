@@ -40,8 +40,7 @@ NodeSettings AsStandalone(NodeSettings settings) {
 void CreateStandaloneKey(const NodeSettings& settings) {
   const std::string& file = settings.secrets_key_file;
   if (FileExists(file)) return;
-  const absl::Status status =
-      WriteNewFile(file, format("{}{}", kKeyFileHeader, NewKeyLine()), {.secret = true});
+  const absl::Status status = CreateSecretsKey(file, /*for_group=*/false);
   if (status.ok()) {
     Log(LogLevel::kInfo, "secrets_key_created", {{"file", file}});
   } else {

@@ -18,9 +18,9 @@ std::string NewKeyLine() {
   return line + "\n";
 }
 
-absl::Status CreateSecretsKey(const std::string& path) {
+absl::Status CreateSecretsKey(const std::string& path, bool for_group) {
   return WriteNewFile(path, format("{}{}", kKeyFileHeader, NewKeyLine()),
-                      {.secret = true, .for_node = true});
+                      {.secret = true, .for_node = for_group});
 }
 
 }  // namespace holdfast

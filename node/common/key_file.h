@@ -22,8 +22,8 @@ inline constexpr std::string_view kKeyFileHeader =
 // A random key, as a line of the file.
 std::string NewKeyLine();
 
-// Creates a file with one key. If root creates it, the directory's group, which the node's user is
-// in, may read it.
-absl::Status CreateSecretsKey(const std::string& path);
+// Creates a file with one key. With `for_group`, if root creates it, the directory's group, which
+// the node's user is in, may read it.
+absl::Status CreateSecretsKey(const std::string& path, bool for_group = true);
 
 }  // namespace holdfast

@@ -1,15 +1,12 @@
 #include "node/common/member_settings.h"
 
-#include <absl/strings/str_join.h>
 #include <google/protobuf/text_format.h>
 
 #include <algorithm>
 #include <vector>
 
-#include "base/text.h"
 #include "base/written_text.h"
 #include "proto/config.pb.h"
-#include "raft/transport/peer_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -26,42 +23,6 @@ std::string CanonicalNodeText(const config::NodeConfig& node) {
   std::string text;
   google::protobuf::TextFormat::PrintToString(node, &text);
   return text;
-}
-
-std::vector<std::string> ServiceAddressesIn(const std::string& text) {
-  config::NodeConfig node;
-  if (!ParseNodeText(text, &node)) return {};
-  std::vector<std::string> all = {node.api().address(), node.console().address(),
-                                  node.http_address(), node.ready_address()};
-  for (const config::Listener& one : node.listeners()) all.push_back(one.address());
-  all.insert(all.end(), node.acme_addresses().begin(), node.acme_addresses().end());
-  std::erase_if(all, [](const std::string& one) { return one.empty() || one == "off"; });
-  return all;
-}
-
-// Only an ACME address may lack its port.
-std::vector<raft::HostAndPort> SocketsOfService(const std::string& address) {
-  const bool is_dual = address.starts_with("*:");
-  const auto one = raft::ReadHostAndPort(is_dual ? "0.0.0.0" + address.substr(1) : address, 80);
-  if (!one) return {};
-  if (!is_dual) return {*one};
-  return {*one, raft::HostAndPort{"::", one->port}};
-}
-
-std::vector<std::string> AddressesClosedBy(const std::string& own, const std::string& wanted) {
-  std::vector<raft::HostAndPort> open;
-  for (const std::string& address : ServiceAddressesIn(own))
-    std::ranges::copy(SocketsOfService(address), std::back_inserter(open));
-  std::vector<std::string> closed;
-  for (const std::string& address : ServiceAddressesIn(wanted)) {
-    for (const raft::HostAndPort& one : SocketsOfService(address)) {
-      const bool is_ipv4 = one.host.find(':') == std::string::npos;
-      const raft::HostAndPort any{is_ipv4 ? "0.0.0.0" : "::", one.port};
-      if (std::ranges::count(open, one) + std::ranges::count(open, any) == 0)
-        closed.push_back(one.ToString());
-    }
-  }
-  return closed;
 }
 
 template <typename Item>
@@ -133,37 +94,6 @@ std::string WithMemberSettings(const std::string& node_file,
   }
   const std::string text = NodeFieldsText(fields);
   return text == NodeFieldsText(*own) ? node_file : text;
-}
-
-bool HasDualStackListener(const std::string& services) {
-  NodeFields fields = ServiceFieldsOf(services);
-  return std::ranges::any_of(ServiceAddressesIn(fields["listeners"] + fields["acme_addresses"]),
-                             [](const std::string& one) { return one.starts_with("*:"); });
-}
-
-std::vector<ServiceOverride> OverridesOf(const std::string& node_file,
-                                         const admin::MemberSettings& settings) {
-  if (!settings.has_services()) return {};
-  NodeFields wanted = ServiceFieldsOf(settings.services());
-  std::vector<ServiceOverride> all;
-  for (const auto& [name, lines] : ServiceFieldsOf(WithMemberSettings(node_file, settings))) {
-    if (lines != wanted[name]) all.push_back({name, AddressesClosedBy(lines, wanted[name])});
-  }
-  return all;
-}
-
-std::string ClosedPortsText(const std::string& node_file, const admin::MemberSettings& settings) {
-  std::vector<std::string> fields;
-  std::vector<std::string> closed;
-  for (const ServiceOverride& one : OverridesOf(node_file, settings)) {
-    if (!one.closed.empty()) fields.push_back(one.field);
-    closed.insert(closed.end(), one.closed.begin(), one.closed.end());
-  }
-  if (closed.empty()) return "";
-  return format(
-      "the node file overrides the cluster's services and closes {}; delete `{}` there, restart "
-      "the node, and change ports with `holdfast apply`",
-      absl::StrJoin(closed, ", "), absl::StrJoin(fields, "`, `"));
 }
 
 std::string ServicesCopyPath(const std::string& config_file) {

@@ -38,19 +38,6 @@ std::string HostnameIn(const std::string& text);
 // Returns `node_file` itself if nothing changes, or if it does not parse.
 std::string WithMemberSettings(const std::string& node_file, const admin::MemberSettings& settings);
 
-// Whether a listener or an ACME address is "*:PORT", which needs kClusterPortsLevel.
-bool HasDualStackListener(const std::string& services);
-
-// A field of a node file that wins against a different one of the cluster's services.
-struct ServiceOverride {
-  std::string field;
-  std::vector<std::string> closed;  // The cluster's addresses that the node file's do not cover.
-};
-std::vector<ServiceOverride> OverridesOf(const std::string& node_file,
-                                         const admin::MemberSettings& settings);
-// Names the closed addresses and the remedy. Empty if there are none.
-std::string ClosedPortsText(const std::string& node_file, const admin::MemberSettings& settings);
-
 // The path of the copy of a node's services (node/config/saved_settings.h), if it has a node file.
 std::string ServicesCopyPath(const std::string& config_file);
 // `node_file` with the ports and the name that the node last ran with, according to that copy.

@@ -1,16 +1,20 @@
 #include "node/config/saved_settings.h"
 
+#include <absl/strings/str_join.h>
 #include <fcntl.h>
 #include <google/protobuf/text_format.h>
 #include <pwd.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 
+#include "base/text.h"
 #include "base/written_text.h"
 #include "node/common/member_settings.h"
 #include "node/common/new_file.h"
+#include "node/config/dual_stack.h"
 #include "node/config/node_settings.h"
 #include "node/config/small_file.h"
 #include "proto/config.pb.h"
@@ -25,6 +29,37 @@ std::string SavedTextAt(const std::string& path) {
 absl::Status ServicesCopyError(const std::string& path) {
   return MakeStatus(absl::StatusCode::kUnavailable, "cannot write {}: {}", path,
                     std::strerror(errno));
+}
+
+std::vector<SocketAddress> ServiceAddressesIn(const std::string& text) {
+  const google::protobuf::LogSilencer silent;
+  config::NodeConfig node;
+  if (!google::protobuf::TextFormat::ParseFromString(text, &node)) return {};
+  std::vector<std::string> written = {node.api().address(), node.console().address(),
+                                      node.http_address(), node.ready_address()};
+  for (const config::Listener& one : node.listeners()) written.push_back(one.address());
+  written.insert(written.end(), node.acme_addresses().begin(), node.acme_addresses().end());
+  std::vector<SocketAddress> all;
+  for (const std::string& one : written) {
+    // Only an ACME address may lack its port.
+    if (const auto address = ParseListenAddress(one, 80)) all.push_back(*address);
+  }
+  return all;
+}
+
+std::vector<std::string> AddressesClosedBy(const std::string& own, const std::string& wanted) {
+  std::vector<SocketAddress> open;
+  for (const SocketAddress& address : ServiceAddressesIn(own))
+    std::ranges::copy(ExpandDualStack(address), std::back_inserter(open));
+  std::vector<std::string> closed;
+  for (const SocketAddress& address : ServiceAddressesIn(wanted)) {
+    for (const SocketAddress& one : ExpandDualStack(address)) {
+      const SocketAddress any{one.ip.find(':') == std::string::npos ? "0.0.0.0" : "::", one.port};
+      if (std::ranges::count(open, one) + std::ranges::count(open, any) == 0)
+        closed.push_back(one.ToString());
+    }
+  }
+  return closed;
 }
 
 }  // namespace
@@ -86,6 +121,37 @@ absl::Status UpdateServicesCopy(const std::string& config_file, const std::strin
   const absl::Status status = written ? absl::OkStatus() : ServicesCopyError(path);
   close(file);
   return status;
+}
+
+bool HasDualStackListener(const std::string& services) {
+  NodeFields fields = ServiceFieldsOf(services);
+  return std::ranges::any_of(ServiceAddressesIn(fields["listeners"] + fields["acme_addresses"]),
+                             [](const SocketAddress& one) { return one.ip == kDualStackIp; });
+}
+
+std::vector<ServiceOverride> OverridesOf(const std::string& node_file,
+                                         const admin::MemberSettings& settings) {
+  if (!settings.has_services()) return {};
+  NodeFields wanted = ServiceFieldsOf(settings.services());
+  std::vector<ServiceOverride> all;
+  for (const auto& [name, lines] : ServiceFieldsOf(WithMemberSettings(node_file, settings))) {
+    if (lines != wanted[name]) all.push_back({name, AddressesClosedBy(lines, wanted[name])});
+  }
+  return all;
+}
+
+std::string ClosedPortsText(const std::string& node_file, const admin::MemberSettings& settings) {
+  std::vector<std::string> fields;
+  std::vector<std::string> closed;
+  for (const ServiceOverride& one : OverridesOf(node_file, settings)) {
+    if (!one.closed.empty()) fields.push_back(one.field);
+    closed.insert(closed.end(), one.closed.begin(), one.closed.end());
+  }
+  if (closed.empty()) return "";
+  return format(
+      "the node file overrides the cluster's services and closes {}; delete `{}` there, restart "
+      "the node, and change ports with `holdfast apply`",
+      absl::StrJoin(closed, ", "), absl::StrJoin(fields, "`, `"));
 }
 
 }  // namespace holdfast::node

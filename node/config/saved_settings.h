@@ -2,12 +2,13 @@
 // What a machine knows of its MemberSettings without a cluster: the file `member` in the data
 // directory, and the copy of the services beside the node file. `setup` creates that copy with the
 // ports of the first start. From then on the node rewrites it, and it counts only while the data
-// directory has no services (docs/design/member-settings.md).
+// directory has no services (docs/design/member-settings.md). A node file can override both.
 // Threads: one writer at a time.
 #pragma once
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "proto/members.pb.h"
@@ -35,5 +36,18 @@ std::optional<std::string> ReadServicesCopy(const std::string& config_file);
 absl::Status CreateServicesCopy(const std::string& config_file, const std::string& user);
 // In place, because the node may not write to the directory. Does nothing without a copy.
 absl::Status UpdateServicesCopy(const std::string& config_file, const std::string& fields);
+
+// Whether a listener or an ACME address is "*:PORT", which needs kClusterPortsLevel.
+bool HasDualStackListener(const std::string& services);
+
+// A field of a node file that wins against a different one of the cluster's services.
+struct ServiceOverride {
+  std::string field;
+  std::vector<std::string> closed;  // The cluster's addresses that the node file's do not cover.
+};
+std::vector<ServiceOverride> OverridesOf(const std::string& node_file,
+                                         const admin::MemberSettings& settings);
+// Names the closed addresses and the remedy. Empty if there are none.
+std::string ClosedPortsText(const std::string& node_file, const admin::MemberSettings& settings);
 
 }  // namespace holdfast::node

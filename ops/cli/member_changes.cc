@@ -10,6 +10,7 @@
 #include "node/common/cluster_health.h"
 #include "node/common/member_settings.h"
 #include "node/common/peer_reach.h"
+#include "node/config/saved_settings.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/remote_node.h"
 #include "proto/maintenance.grpc.pb.h"

@@ -11,6 +11,7 @@
 #include "node/admin/services/domain_service.h"
 #include "node/common/member_settings.h"
 #include "node/common/peer_reach.h"
+#include "node/config/saved_settings.h"
 #include "node/config/small_file.h"
 #include "node/replication/control/control_state.h"
 #include "proto/members.grpc.pb.h"

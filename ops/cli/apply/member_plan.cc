@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "node/common/member_settings.h"
 #include "node/config/dual_stack.h"
+#include "node/config/saved_settings.h"
 #include "raft/transport/peer_address.h"
 
 namespace holdfast::cli {

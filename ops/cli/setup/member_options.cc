@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "base/written_text.h"
 #include "node/common/member_settings.h"
+#include "node/config/saved_settings.h"
 #include "ops/cli/setup/grow_plan.h"
 #include "ops/cli/setup/service_plan.h"
 #include "ops/cli/setup/setup_plan.h"
