@@ -69,6 +69,20 @@ std::string OwnName() {
   return ReadHostname(full).ok() ? full : "";
 }
 
+// Those that change more than ports, which a stopped node can store.
+std::vector<std::string> OptionsForRunningNode(const ServiceOptions& options) {
+  std::vector<std::string> names;
+  for (const auto& [name, is_given] : {std::pair{"--acme", options.acme},
+                                       {"--tls-file", !options.tls_files.empty()},
+                                       {"--dkim", !options.dkim_domains.empty()},
+                                       {"--return-domain", !options.return_domain.empty()},
+                                       {"--unsubscribe-url", !options.unsubscribe_url.empty()},
+                                       {"--remote-admin", options.remote_admin}}) {
+    if (is_given) names.emplace_back(name);
+  }
+  return names;
+}
+
 class Setup {
  public:
   Setup(Session& session, SetupRequest request)
@@ -125,6 +139,14 @@ class Setup {
     return files_.Plan(request_.answers, scope, [this] { return AskForSettings(); });
   }
 
+  bool ChangesHostedDomains() const {
+    const SetupAnswers& all = request_.answers;
+    SetupAnswers before;
+    Recall(files_.node().existing, before);
+    return before.role == "backup-mx" && all.role == before.role && all.hosted_domains &&
+           (all.domains != before.domains || all.next_hop != before.next_hop);
+  }
+
   bool SetUpStoppedNode() {
     const bool has_ports = files_.HasPorts();
     if (!services_.Prepare(/*node_runs=*/false) || !PlanFiles({.ports = has_ports}) ||
@@ -134,6 +156,7 @@ class Setup {
     const bool has_store = HasNodeStore(file.text);
     const bool needs_cluster =
         (files_.policy().differs && !files_.policy().edited()) ||
+        (ChangesHostedDomains() && !CanStartNode(file.path)) ||
         (!given_.hostname.empty() && given_.hostname != node::HostnameIn(files_.InEffect()));
     if (has_store && needs_cluster && !file.existing.empty())
       return Refuse(
@@ -141,7 +164,7 @@ class Setup {
           "command again");
     if (!files_.Write() || !restore_.InstallKeys(SecretsKeyFileOf(file.text))) return false;
     if (!Start(files_.InEffect())) {
-      SayWhatRemains();
+      SayWhatRemains(has_store);
       if (has_store && HasPolicyOptions()) {
         steps_.Say("Policy",
                    "not compared: the node keeps the one in its store. To compare it, run "
@@ -269,7 +292,7 @@ class Setup {
   }
 
   // For a node that was not started.
-  void SayWhatRemains() {
+  void SayWhatRemains(bool has_store) {
     if (request_.dry_run)
       return steps_.Say("Next", "further steps cannot be checked, because no node is ready");
     constexpr const char* kAgain = "Not in effect yet. When the node runs, run this command again.";
@@ -283,7 +306,15 @@ class Setup {
                  /*ok=*/false);
     }
     if (!restore_.empty()) steps_.Say("Restore", kAgain, /*ok=*/false);
-    if (!services_.options().empty()) steps_.Say("Services", kAgain, /*ok=*/false);
+    std::vector<std::string> options = OptionsForRunningNode(services_.options());
+    if (!options.empty()) steps_.Say("Services", kAgain, /*ok=*/false);
+    if (!restore_.empty()) options.emplace_back("--restore");
+    // Without systemd, an installation is two runs of one command, and scripts expect 0 from both.
+    if (has_store && !options.empty()) {
+      session_.Fail(format(
+          "not finished: a stopped node cannot store {}. Start it, and run this command again",
+          fmt::join(options, ", ")));
+    }
   }
 
   void SayOtherNodes(uint64_t node_id) {

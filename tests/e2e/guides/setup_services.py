@@ -154,6 +154,10 @@ class Machine:
         for options in 2 * (("--trust", "10.1.0.0/16"), ("--next-hop", "127.0.0.1:9"), ("--postmaster", "b@c.test")):
             self.setup(*options, code=1, says="the node is stopped")
         expect_equal(files(), before, "the files")
+        for options in 2 * (("--dkim", "other.example"), self.tls, ("--remote-admin",)):
+            self.setup(*options, code=1, says=f"a stopped node cannot store {options[0]}.")
+        expect_equal(files(), before, "the files")
+        expect("again" not in self.setup("--submission", says="stored for its next start"), "ports need one run")
         self.setup("--trust", "198.51.100.0/24", says="not compared")
         self.setup("--listen", "127.0.0.1:26", says="stored for its next start")
         for _ in range(2):
@@ -176,6 +180,26 @@ class Machine:
             socket.create_connection(("::1", port), SECONDS).close()
 
 
+def a_stopped_backup_mx_takes_no_new_domain() -> None:
+    with harness.Node(harness.NodeOptions()) as node:
+        node.smtp_port, node.http_port = 25, 7080
+        node.config.unlink()
+        (node.directory / "policy.textproto").unlink()
+        setup = [harness.find_binary("ops/cli/holdfast"), "setup", "--yes", "--directory", str(node.directory)]
+        first = [*setup, "--role", "backup-mx", "--hostname", NAME, "--postmaster", "ops@example.org", "--domain",
+                 "a.example", "--next-hop", "127.0.0.1:9", "--data", str(node.data)]
+        tools.run_client(first)
+        node.start()
+        tools.run_client(first)
+        node.terminate()
+        before = node.config.read_text()
+        for options in 2 * (("--domain", "b.example"), ("--next-hop", "127.0.0.1:10")):
+            said = tools.run_client([*setup, *options], codes=(1,))
+            expect("the node is stopped" in said, said)
+        expect_equal(node.config.read_text(), before, "the node file")
+        tools.run_client(first)
+
+
 def main() -> int:
     netns.require()
     tools.must("ip", "link", "set", "lo", "up")
@@ -193,6 +217,7 @@ def main() -> int:
             counter.skip("all ports have IPv6", "this machine has no IPv6")
         for case in (machine.a_stopped_node_refuses_what_is_in_its_store, machine.a_running_node_records_its_options):
             counter.run(case.__name__.replace("_", " "), case)
+    counter.run("a stopped backup MX takes no new domain", a_stopped_backup_mx_takes_no_new_domain)
     return counter.finish()
 
 
