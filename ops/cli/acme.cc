@@ -65,7 +65,7 @@ void PrintAcme(Session& session, const admin::AcmeStatusResponse& status) {
                           Shown(status.contact()));
   Table table({{"NAME"}, {"NODE"}, {"STATE"}, {"EXPIRES"}, {"NEXT ATTEMPT"}});
   for (const admin::AcmeName& one : status.names()) {
-    table.AddRow({one.name(), one.node_id() == 0 ? "shared" : format("{}", one.node_id()),
+    table.AddRow({one.name(), one.node_id() == 0 ? "shared" : session.Names().Of(one.node_id()),
                   absl::AsciiStrToLower(admin::AcmeName::State_Name(one.state())),
                   TimeText(one.expires()), TimeText(one.next_attempt())});
   }

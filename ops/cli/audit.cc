@@ -30,11 +30,14 @@ std::string ActorText(const admin::AuditLine& line) {
                 line.uid_name().empty() ? "" : ", " + line.uid_name());
 }
 
-void PrintLines(const admin::AuditListResponse& all, std::ostream& out) {
+void PrintLines(Session& session, const admin::AuditListResponse& all) {
+  std::ostream& out = session.out();
   Table table({{"LINE", Align::kRight}, {"TIME"}, {"WHO"}, {"VERB"}, {"WHAT"}, {"REASON"}});
   for (const admin::AuditLine& line : all.lines()) {
+    const std::string& detail = line.detail();
     table.AddRow({format("{}", line.line()), TimeText(line.time()), ActorText(line), line.verb(),
-                  line.detail(), line.reason().empty() ? "-" : line.reason()});
+                  MemberNames::AreNeededIn(detail) ? session.Names().In(detail) : detail,
+                  line.reason().empty() ? "-" : line.reason()});
   }
   std::stringstream rows;
   table.Print(rows);
@@ -79,7 +82,7 @@ void RunAuditList(Session& session, admin::AuditListRequest request, uint32_t li
   }
   std::reverse(all.mutable_lines()->begin(), all.mutable_lines()->end());
   if (session.json()) return session.PrintJson(all);
-  if (all.lines_size() > 0) PrintLines(all, session.out());
+  if (all.lines_size() > 0) PrintLines(session, all);
   if (all.lines_size() == 0) session.err() << "no matching entries\n";
   if (all.next_before_line() != 0) session.err() << "there may be older entries (see --limit)\n";
   session.NoteLate(all.late_groups());

@@ -138,9 +138,10 @@ std::string LevelText(const admin::ClusterStatusResponse& status) {
 }
 
 void PrintCluster(const admin::ClusterStatusResponse& status, std::ostream& out) {
+  const MemberNames names(status.nodes());
   out << format("cluster {}, as node {} sees it (*); feature level {}\n{}\n\n",
                 Shown(status.cluster_id()), status.node_id(), LevelText(status),
-                MemberNames(status.nodes()).In(DescribeFaultTolerance(status)));
+                names.In(DescribeFaultTolerance(status)));
   PrintNodes(status, out);
   out << '\n';
   Table groups({{"GROUP"},
@@ -151,19 +152,21 @@ void PrintCluster(const admin::ClusterStatusResponse& status, std::ostream& out)
                 {"MESSAGES", Align::kRight},
                 {"ENTRIES BEHIND (NODE:COUNT)"}});
   for (const admin::ClusterGroup& group : status.groups()) {
-    groups.AddRow({group.group() == 0 ? "control" : format("{}", group.group()),
-                   group.leader_node_id() == 0 ? "none" : format("node {}", group.leader_node_id()),
-                   format("node {}", group.home_node_id()), format("{}", group.term()),
-                   CountText(group.commit_index()), CountText(group.messages()), LagText(group)});
+    groups.AddRow(
+        {group.group() == 0 ? "control" : format("{}", group.group()),
+         group.leader_node_id() == 0 ? "none" : "node " + names.Of(group.leader_node_id()),
+         "node " + names.Of(group.home_node_id()), format("{}", group.term()),
+         CountText(group.commit_index()), CountText(group.messages()), LagText(group)});
   }
   groups.Print(out);
 }
 
-void PrintChecksums(const admin::ClusterChecksumsResponse& response, std::ostream& out) {
+void PrintChecksums(const admin::ClusterChecksumsResponse& response, const MemberNames& names,
+                    std::ostream& out) {
   out << format(
       "replicas on node {}; checksums must match on all nodes with the same APPLIED\n"
       "\n",
-      response.node_id());
+      names.Of(response.node_id()));
   Table groups({{"GROUP"},
                 {"APPLIED", Align::kRight},
                 {"TERM", Align::kRight},
@@ -186,7 +189,7 @@ void RunChecksums(Session& session) {
   if (session.json()) {
     session.PrintJson(response);
   } else {
-    PrintChecksums(response, session.out());
+    PrintChecksums(response, session.Names(), session.out());
   }
 }
 

@@ -24,8 +24,10 @@ std::string KindText(admin::PlaceKind kind) {
   }
 }
 
-void PrintDestinations(const admin::DestinationListResponse& list, std::ostream& out) {
-  out << format("attempts of node {}; queued recipients of the whole cluster\n\n", list.node_id());
+void PrintDestinations(const admin::DestinationListResponse& list, const MemberNames& names,
+                       std::ostream& out) {
+  out << format("attempts of node {}; queued recipients of the whole cluster\n\n",
+                names.Of(list.node_id()));
   Table table({{"DESTINATION"},
                {"QUEUED", Align::kRight},
                {"RUNNING", Align::kRight},
@@ -174,8 +176,9 @@ void AddDestination(CLI::App& app, Session& session) {
           "number of rows to show, delayed and busy ones first; default: 50")
       ->check(CLI::Range(1, 1000));
   session.OnRun(list, [&session, request] {
-    session.Show(&admin::Admin::Stub::DestinationList, *request,
-                 [&](const auto& response) { PrintDestinations(response, session.out()); });
+    session.Show(&admin::Admin::Stub::DestinationList, *request, [&](const auto& response) {
+      PrintDestinations(response, session.Names(), session.out());
+    });
   });
   AddPause(destination, session);
   AddResume(destination, session);

@@ -28,7 +28,8 @@ std::string PoolReceiverText(const admin::PoolReceiverState& state) {
   return state.allowance_today() > 0 ? "warming up" : "ok";
 }
 
-void PrintPoolAddresses(const admin::PoolListResponse& response, std::ostream& out) {
+void PrintPoolAddresses(const admin::PoolListResponse& response, const MemberNames& names,
+                        std::ostream& out) {
   Table table({{"POOL"},
                {"ADDRESS"},
                {"EHLO NAME"},
@@ -38,8 +39,10 @@ void PrintPoolAddresses(const admin::PoolListResponse& response, std::ostream& o
                {"STATE"}});
   for (const admin::PoolState& pool : response.pools()) {
     for (const admin::PoolAddressState& one : pool.addresses()) {
+      std::vector<std::string> nodes;
+      for (const uint64_t id : one.node_ids()) nodes.push_back(names.Of(id));
       table.AddRow({pool.name().empty() ? "(nodes)" : pool.name(), one.ip(), Shown(one.ehlo_name()),
-                    one.node_ids().empty() ? "-" : format("{}", fmt::join(one.node_ids(), ",")),
+                    nodes.empty() ? "-" : format("{}", fmt::join(nodes, ", ")),
                     CountText(one.sent_today()), CountText(one.deferred_today()),
                     one.problem().empty() ? "ok" : format("not used: {}", one.problem())});
     }
@@ -92,7 +95,7 @@ void AddPool(CLI::App& app, Session& session) {
       "  holdfast pool list --limit 100 --output json");
   session.OnRun(verb, [&session, request] {
     session.Show(&admin::Pools::Stub::PoolList, *request, [&](const auto& response) {
-      PrintPoolAddresses(response, session.out());
+      PrintPoolAddresses(response, session.Names(), session.out());
       PrintPoolReceivers(response, session.out());
     });
   });

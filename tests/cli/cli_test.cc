@@ -139,7 +139,7 @@ TEST_F(CliTest, DestinationListShowsSharesAndLimits) {
   const Ran ran = Run({"destination", "list"});
   EXPECT_EQ(ran.code, 0) << ran.err;
   EXPECT_EQ(ran.out,
-            "attempts of node 1; queued recipients of the whole cluster\n"
+            "attempts of node 1 (mail1.example.com); queued recipients of the whole cluster\n"
             "\n"
             "DESTINATION  QUEUED  RUNNING  OPEN  WANTED  SHARE  LIMIT  RATE SHARE  RATE LIMIT   "
             "KIND         WAITS UNTIL  WAITS FOR\n"
@@ -570,8 +570,10 @@ TEST_F(CliTest, ClusterStatusIsTwoTables) {
       << ran.out;
   EXPECT_NE(ran.out.find("2     127.0.0.1:7102  -                  never seen"), std::string::npos)
       << ran.out;
-  EXPECT_NE(ran.out.find("1      node 1  node 2     7         99         0  1:0  2:away\n"),
-            std::string::npos)
+  EXPECT_NE(
+      ran.out.find(
+          "1      node 1 (mail1.example.com)  node 2     7         99         0  1:0  2:away\n"),
+      std::string::npos)
       << ran.out;
 }
 
@@ -599,9 +601,9 @@ TEST_F(CliTest, ClusterStatusSaysWhatIsLeftToDoOfARaise) {
 TEST_F(CliTest, ClusterStatusShowsChecksums) {
   const Ran ran = Run({"cluster", "status", "--checksums"});
   EXPECT_EQ(ran.code, 0) << ran.err;
-  EXPECT_NE(ran.out.find("replicas on node 1; "), std::string::npos) << ran.out;
+  EXPECT_NE(ran.out.find("replicas on node 1 (mail1.example.com); "), std::string::npos) << ran.out;
   EXPECT_NE(ran.out.find("5           99     7  1,234  0badcafe\n"), std::string::npos) << ran.out;
-  EXPECT_EQ(backend_.calls().back().verb, "cluster checksums");
+  EXPECT_EQ(backend_.calls().front().verb, "cluster checksums");
 }
 
 TEST_F(CliTest, NodesAreDrainedAndComeBack) {

@@ -191,7 +191,7 @@ class Trial:
 
     def an_unheard_node_blocks_a_new_name_but_no_renewal(self):
         new = ("tls", "import", *map(str, self.ca.issue("new.test")))
-        wait_says(self.first, "but node 3 (node3.test) does not answer", *new)
+        wait_says(self.first, "but node 3 does not answer", *new)
         self.first.cli(*new, "--force")
         self.own = self.ca.issue(*HOSTS)
         said = run_hook(self.first, RENEWED_LINEAGE=f"{self.own[0].parent}/")

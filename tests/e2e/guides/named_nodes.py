@@ -43,6 +43,11 @@ def the_guides_python_example_works(site: Site, workstation: Machine) -> None:
     expect(f"{site.nodes[1].name} UP" in run.stdout, run.stdout + run.stderr)
 
 
+def tables_name_their_nodes(site: Site, _workstation: Machine) -> None:
+    for command in ("cluster status", "cluster status --checksums", "destination list", "pool list"):
+        says(site.nodes[2], command, "3 (relay3.example.com)")
+
+
 def a_node_is_drained_from_anywhere(site: Site, workstation: Machine) -> None:
     for machine, option in ((workstation, ""), (workstation, "--context prod"), (site.nodes[0], "")):
         says(machine, f"{option} node drain --node relay3", "drained")
@@ -74,7 +79,8 @@ def only_the_named_node_restarts(site: Site, workstation: Machine) -> None:
 
 def another_node_is_rebuilt(site: Site, workstation: Machine) -> None:
     says(workstation, "node rebuild --node relay2 --reason by-name")
-    wait_until(lambda: "node 2: rebuild 1" in workstation.cli("audit", "list").stdout, HANG_SECONDS, "begun", poll=0.5)
+    wait_until(lambda: "node 2 (relay2.example.com): rebuild 1" in workstation.cli("audit", "list").stdout,
+               HANG_SECONDS, "begun", poll=0.5)
     wait_until(lambda: "node_rebuild" not in workstation.cli("action", "list").stdout, HANG_SECONDS, "done", poll=0.5)
     site.wait_healthy()
 
@@ -115,7 +121,8 @@ def main() -> int:
         says(workstation, f"cert admin --name ops --role operator --ca {first.etc}/ca --admin-address {first.name}")
         says(workstation, "context add prod --bundle ops.bundle")
         says(workstation, "context use prod")
-        for case in (login_links_name_their_node, the_guides_python_example_works, a_node_is_drained_from_anywhere,
+        for case in (login_links_name_their_node, the_guides_python_example_works, tables_name_their_nodes,
+                     a_node_is_drained_from_anywhere,
                      no_node_is_guessed, only_the_named_node_restarts, another_node_is_rebuilt,
                      a_context_of_another_cluster_is_not_the_missing_one, a_node_that_was_never_heard_has_its_name):
             counter.run(case.__name__.replace("_", " "), case, site, workstation)

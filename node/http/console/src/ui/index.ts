@@ -8,6 +8,7 @@ export * from "./fieldSpecs";
 export * from "./layout";
 export * from "./links";
 export * from "./Notice";
+export { withHostNames } from "./prose";
 export * from "./Restricted";
 export * from "./Status";
 export * from "./Table";

@@ -1,7 +1,8 @@
 import type { AuditObject } from "@proto/audit_objects_pb";
 import type { AuditLine } from "@proto/audit_pb";
+import { useHostNames } from "@/api";
 import { href, plural, to } from "@/lib";
-import { Text, TextLink } from "@/ui";
+import { Text, TextLink, withHostNames } from "@/ui";
 
 const OBJECTS_SHOWN = 5;
 
@@ -37,8 +38,9 @@ function Name({ of: { kind, name, removed }, text = name }: { of: AuditObject; t
 }
 
 /** The objects that match `wanted` come first. */
-export function Detail({ line: { detail, about }, wanted }: { line: AuditLine; wanted: string }) {
-  const { objects = [], omitted = 0 } = about ?? {};
+export function Detail({ line, wanted }: { line: AuditLine; wanted: string }) {
+  const detail = withHostNames(line.detail, useHostNames());
+  const { objects = [], omitted = 0 } = line.about ?? {};
   const rank = ({ name }: AuditObject) => Number(!name.includes(wanted));
   const shown = [...objects].sort((a, b) => rank(a) - rank(b)).slice(0, OBJECTS_SHOWN);
   const more = objects.length - shown.length + omitted;
