@@ -2,7 +2,7 @@
 # Usage: embed.sh DIRECTORY. Prints the C++ source of EmbeddedConsoleFiles() for its files.
 set -euo pipefail
 cd "$1"
-declare -A types=([html]=text/html [css]=text/css [js]=text/javascript)
+declare -A types=([html]=text/html [css]=text/css [js]=text/javascript [md]=text/plain)
 
 echo '#include "node/http/console/console_files.h"'
 echo 'using namespace std::string_view_literals;'

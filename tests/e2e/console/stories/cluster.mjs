@@ -16,6 +16,22 @@ export const stories = {
     await user.click("Transfer");
     await user.sees(/relay\d\.fernway\.example leads group 12/);
   },
+
+  async "follow the links to the manual"({ user, page }) {
+    await user.go("Cluster");
+    for (const [name, command] of [
+      ["guides/cluster.md", "cluster grow"],
+      ["runbooks/lost-node.md", "cluster replace"],
+      ["runbooks/upgrade.md", "cluster upgrade"],
+      ["guides/backup.md", "holdfast backup"],
+    ]) {
+      const opened = page.context().waitForEvent("page");
+      await page.getByRole("link", { name }).first().click();
+      const tab = await opened;
+      await tab.getByText(command).waitFor();
+      await tab.close();
+    }
+  },
 };
 
 export const dialogs = {
@@ -65,6 +81,8 @@ export const dialogs = {
     await allServe(cluster);
     await user.sees("3 of 3");
     assert.match(await cluster.cli("audit", "list", { node }), /web:olivia.*node restart.*node 3/);
+    await user.open("audit?verb=node restart");
+    await user.sees("node 3 (relay3.fernway.example)");
   },
 };
 

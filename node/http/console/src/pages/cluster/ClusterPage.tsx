@@ -72,18 +72,18 @@ function Replication({ cluster }: { cluster: ClusterStatusResponse }) {
   );
 }
 
-/** A page cannot link to a file, and the manual has no public address. */
-const MANUAL = "/usr/share/doc/holdfast/docs";
-
+/** The manual has no public address, so the node serves these pages: see //:console_manual. */
 function Maintenance() {
   const guide = (command: string, page: string) => (
     <>
       <code>holdfast {command}</code> <span className="soft">as described in</span>{" "}
-      <Text mono>{page}</Text>
+      <a href={`manual/${page}`} target="_blank" rel="noreferrer">
+        {page}
+      </a>
     </>
   );
   return (
-    <Card title="Maintenance" note={`On the command line. The manual is in ${MANUAL}.`}>
+    <Card title="Maintenance" note="On the command line.">
       <Facts
         items={{
           "Add nodes": guide("cluster grow", "guides/cluster.md"),
