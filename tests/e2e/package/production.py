@@ -190,6 +190,16 @@ class Job:
         self.site.run("relay1", "holdfast --context one status", noted=True)
         return f"{len(kills)} runs with SIGKILL"
 
+    def sendmail_follows_the_port(self) -> None:
+        """The node's unit must be able to write `node.services`, and the spooler's must get it."""
+        self.site.copy_sendmail_package("relay1")
+        self.site.run("relay1", "apt-get install -y ./holdfast-sendmail_trial.deb", noted=True)
+        for change in (":", "holdfast export | sed 's/:25\"/:2526\"/' | holdfast apply - && "
+                            "grep :2526 /etc/holdfast/node.services && systemctl restart holdfast-sendmail"):
+            mark = uuid.uuid4().hex
+            self.site.run("relay1", f"{change} && echo 'Subject: {mark}' | sendmail you@example.org", noted=True)
+            self.arrived(mark, signed=False)
+
 
 class BehindNat(Job):
     def workstation(self, command: str) -> str:
@@ -215,6 +225,7 @@ class BehindNat(Job):
         self.site.rename("relay3.example.com", "mx3.example.com")
         for edit, options in (
                 ('/^policy {/a trusted_networks: "10.1.0.0/16"', ""),
+                ('s/127.0.0.1:25"/*:25"/', ""),  # As doctor advises for that network.
                 ("s/:7443/:8443/", ""),
                 ('s/hostname: "relay3/hostname: "mx3.example.com" renamed_from: "relay3/', " --ca ca"),
                 ('1i users { name: "crm" password { file: "password" } senders: "@example.com" }', "")):
@@ -250,7 +261,7 @@ def run_steps(counter: cases.Cases, site: Site, role: str) -> bool:
     job = Job(site, role)
     steps = ((job.three_nodes_are_installed, job.each_node_serves_both_names, job.doctor_has_no_warning,
               job.the_first_node_is_replaced, job.a_member_gets_another_port)
-             if role in COMMANDS_MAX else (job.setup_is_killed_and_repeated,))
+             if role in COMMANDS_MAX else (job.setup_is_killed_and_repeated, job.sendmail_follows_the_port))
     return all(counter.run(f"{role}: {step.__name__.replace('_', ' ')}", step) for step in steps)
 
 
@@ -272,7 +283,8 @@ def system_for(package: pathlib.Path) -> pathlib.Path:
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="ops/dev soak install", description=__doc__)
-    parser.add_argument("--package", type=pathlib.Path, metavar="FILE", help="default: pack the built programs")
+    parser.add_argument("--package", type=pathlib.Path, metavar="FILE",
+                        help="with holdfast-sendmail beside it; default: pack the built programs")
     parser.add_argument("--system", type=pathlib.Path, metavar="TAR", help="the machines' image; default: build one")
     parser.add_argument("--keep", action="store_true", help="keep the last or the failed job's machines until Ctrl-C")
     parser.add_argument("--only", metavar="PART", default="", help="of a job's name")

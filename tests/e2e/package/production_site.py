@@ -95,6 +95,10 @@ class Site:
         if with_package:
             shutil.copy(self._package, self.machines[name].root / "root/holdfast_trial.deb")
 
+    def copy_sendmail_package(self, name: str) -> None:
+        package = self._package.with_name(self._package.name.replace("holdfast_", "holdfast-sendmail_"))
+        shutil.copy(package, self.machines[name].root / "root/holdfast-sendmail_trial.deb")
+
     def note(self, text: str) -> None:
         with open(self.transcript, "a") as file:
             file.write(f"{text}\n")
