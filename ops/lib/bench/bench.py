@@ -127,7 +127,7 @@ MEASUREMENTS = {
                                {"nodes": 3, "addresses": 10_000_000}),
     "webhook": Measurement(bench_webhook, "events a second for a handler that takes 50 ms",
                            {"nodes": 3, "messages": 3000, "runs": 3}),
-    "tracking": Measurement(bench_tracking, "latency of mail and of unsubscribes beside 1,000 opens and clicks a second",
+    "tracking": Measurement(bench_tracking, "latency of mail and unsubscribes beside 1,000 opens and clicks a second",
                             {"nodes": 3, "rate": 1000, "recipients": 7500, "seconds": 5, "runs": 3}, PROGRAMS[:2]),
     "mailing": Measurement(bench_mailing, "time to accept a mailing and to deliver its first message; disk and memory",
                            {"nodes": 3, "recipients": 1_000_000, "bytes": 51_200}),

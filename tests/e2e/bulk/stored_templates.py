@@ -168,7 +168,8 @@ def mailgun_js(world):
         ["messages.create", DOMAIN, {"to": "mg1@people.test", "template": "order", "t:variables": json.dumps(VALUES)}],
         ["messages.create", DOMAIN, {"to": "mg2@people.test", "template": "order", "subject": "Own", "t:version": "v2",
                                      "h:X-Mailgun-Variables": json.dumps(VALUES)}],
-        ["messages.create", DOMAIN, {"from": SENDER, "to": list(values), "template": "batch", "subject": "%recipient.b%",
+        ["messages.create", DOMAIN, {"from": SENDER, "to": list(values), "template": "batch",
+                                     "subject": "%recipient.b%",
                                      "t:variables": json.dumps({"a": "all", "e": "%recipient.b%"}),
                                      "recipient-variables": json.dumps(values), "o:tracking-opens": True}],
         ["templates.destroy", DOMAIN, "batch"],
@@ -192,7 +193,8 @@ def sendgrid_mail(world):
     several = [{"to": f"sg{number}@people.test", "dynamicTemplateData": VALUES} for number in (2, 3)]
     results = client(
         world, "sendgrid_js.js", {**mail, "to": "sg1@people.test", "dynamicTemplateData": VALUES},
-        {**mail, "personalizations": several, "trackingSettings": {"clickTracking": {"enable": True, "enableText": True}}},
+        {**mail, "personalizations": several,
+         "trackingSettings": {"clickTracking": {"enable": True, "enableText": True}}},
         {**mail, "to": "refused@people.test", "templateId": "d-1"})
     expect_equal([one["status"] for one in results], [202, 202, 400], f"{results}")
     error = results[-1]["errors"][0]

@@ -68,7 +68,8 @@ def tracking_world(**options):
         template = {"from": SENDER, "subject": "Offers", "text": f"{world.shop.url}/text", "html": f"""<html><body>
             <a id="offer" href="{world.shop.url}/offer?q={{{{q}}}}&amp;exact={{{{#url}}}}{{{{q}}}}{{{{/url}}}}">x</a>
             <a id="marked" href="{world.shop.url}/marked" disable-tracking=true>x</a>
-            <a href="{{{{list.unsubscribeLink}}}}">x</a><a id="leave" href="{world.shop.url}/unsubscribe?id=7">x</a></body></html>"""}
+            <a href="{{{{list.unsubscribeLink}}}}">x</a>
+            <a id="leave" href="{world.shop.url}/unsubscribe?id=7">x</a></body></html>"""}
         expect_equal(world.request("PUT", "/v1/templates/offers", template).status, 201, "the template")
         yield world
 
@@ -156,7 +157,7 @@ def links_work_without_a_quorum_and_after_a_restore():
         for node in world.nodes[:2]:
             node.kill()
         expect_equal(fetch(world, link).headers["Location"], target, "the link without a quorum")
-        expect_equal((fetch(world, image).status, fetch(world, link[:-2]).status), (200, 404), "the image, a wrong link")
+        expect_equal((fetch(world, image).status, fetch(world, link[:-2]).status), (200, 404), "image, wrong link")
         world.nodes[0].start()
         expect_equal(counts(world, mailing), (1, 1), "the counters when the quorum is back")
         with harness.Node(harness.NodeOptions(node_extra=f'secrets_key_file: "{world.folder}/secrets.key"')) as new:
@@ -235,13 +236,14 @@ def events_go_only_to_those_who_name_them(world):
         # All feedback about a message is in one group, so the webhook has then passed the two events.
         link = re.search(rb"/unsubscribe/\w+", world.wait_for("event@people.test")[0].content)[0].decode()
         world.request("POST", link, b"List-Unsubscribe=One-Click", "", headers=FORM)
-        wait_until(lambda: any(one["type"] == "unsubscribed" for one in application.events("/old")), SECONDS, "the post")
+        wait_until(lambda: any(one["type"] == "unsubscribed" for one in application.events("/old")), SECONDS, "a post")
         seen = {"webhook": application.events("/old"), "holdfast events": reports_world.events(world),
                 "/v1/events": world.request("GET", "/v1/events?limit=1000").json()["events"]}
     for consumer, events in seen.items():
         expect(events and not {"opened", "clicked"} & {one["type"] for one in events}, f"{consumer} did not ask")
     for query, expected in (("", {"accepted", "delivered", "unsubscribed"}),
-                            ("NOT+delivered", {"accepted", "unsubscribed"}), ("opened+OR+clicked", {"opened", "clicked"})):
+                            ("NOT+delivered", {"accepted", "unsubscribed"}),
+                            ("opened+OR+clicked", {"opened", "clicked"})):
         items = world.request("GET", f"/v3/{DOMAIN}/events?recipient=event@people.test&event={query}").json()["items"]
         expect_equal({one["event"] for one in items}, expected, f"Mailgun's events for `{query}`")
     path = "/v1/events?types=clicked&recipient=event@people.test"
