@@ -11,10 +11,12 @@
 namespace holdfast::node {
 namespace {
 
-// Up to 250 a second on each node. The commands of a batch share their syncs.
-constexpr size_t kTrackingBatchMax = 25;
-constexpr absl::Duration kTrackingBatchInterval = absl::Milliseconds(100);
-constexpr absl::Duration kTrackingRetryInterval = absl::Milliseconds(500);
+// The commands of a batch share their syncs. A backlog is counted at about 100 a second on each
+// node, in rare batches, so that most mail meets none of them. Few requests wait only briefly.
+constexpr size_t kTrackingBatchMax = 50;
+constexpr size_t kTrackingFewMax = 10;
+constexpr absl::Duration kTrackingShortPause = absl::Milliseconds(100);
+constexpr absl::Duration kTrackingLongPause = absl::Milliseconds(500);
 constexpr absl::Duration kTrackingStopTimeout = absl::Seconds(2);
 
 // "https://shop.example". The rest of a link may be a credential.
@@ -68,7 +70,8 @@ void TrackingRecorder::RecordWaiting() {
     const bool is_done = RecordBatch();
     MutexLock lock(mutex_);
     if (!stop_at_ || !is_done) {
-      const absl::Duration pause = is_done ? kTrackingBatchInterval : kTrackingRetryInterval;
+      const bool is_quiet = is_done && waiting_.size() <= kTrackingFewMax;
+      const absl::Duration pause = is_quiet ? kTrackingShortPause : kTrackingLongPause;
       stopped_.WaitFor(mutex_, absl::ToChronoNanoseconds(pause));
     }
     is_running_ = !waiting_.empty();
