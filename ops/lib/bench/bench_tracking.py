@@ -82,7 +82,7 @@ def deliver_mailing(relay: Sender, recipients: int) -> str:
         mailing = {"from": SENDER, "subject": "News", "html": HTML, "recipients": people, "summary": False,
                    "track_opens": True, "track_clicks": True}
         relay.post(relay.api_ports[0], "/v1/mailings", json.dumps(mailing))
-    cases.wait_until(lambda: relay.receiver.counts()["accepted"] >= recipients, DELIVERY_SECONDS, "its delivery", poll=1)
+    cases.wait_until(lambda: relay.receiver.counts()["accepted"] >= recipients, DELIVERY_SECONDS, "its mail", poll=1)
     bodies = (one.content.partition(b"\r\n\r\n")[2] for one in relay.receiver.records())
     return "".join(quopri.decodestring(body).decode() for body in bodies)
 
