@@ -92,7 +92,7 @@ def by_the_guide(world):
 def bad_input(world):
     url = "http://127.0.0.1:1/"
     for arguments, words in ((["add", "a", "http://crm.invalid/"], "only https"), (["add", "a", "file:///x"], "URL"),
-                             (["add", "a b", url], "name"), (["add", "a", url, "--types", "opened"], "event type"),
+                             (["add", "a b", url], "name"), (["add", "a", url, "--types", "printed"], "event type"),
                              (["add", "a", url, "--user", "nobody"], "no user"),
                              (["add", "a", url, "--connections-max", "101"], "at most 100"),
                              (["add", "a", url, "--receiver-authority", str(GUIDE)], "PEM"),
@@ -101,7 +101,7 @@ def bad_input(world):
                              (["add", "a", url, "--format", "xml"], "format"), (["resume", "a"], "no webhook")):
         run = world.node.cli("webhook", *arguments, check=False)
         expect(run.returncode != 0 and words in run.stderr, f"{arguments}: {run.stderr}")
-    for query in ("after=x", "limit=0", "since=2026-12-17", "types=opened", "user=other"):
+    for query in ("after=x", "limit=0", "since=2026-12-17", "types=printed", "user=other"):
         answer = world.request("GET", f"/v1/events?{query}")
         expect(answer.status == 400 and query.split("=")[0].encode() in answer.body, f"{query}: {answer.body}")
 
