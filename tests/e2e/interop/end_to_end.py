@@ -67,8 +67,8 @@ class Reader:
 
     def send_by_nodemailer(self, host: str, port: int, password: str, recipient: str, starttls: bool = False,
                            codes: tuple[int, ...] = (0,)) -> str:
-        program = block("nodemailer", "createTransport", {'"relay.example.com"': f'"{host}"',
-                                                          "you@example.com": recipient})
+        program = block("users", "createTransport", {'"relay.example.com"': f'"{host}"',
+                                                     "you@example.com": recipient})
         if starttls:
             other = re.search(r"write `(.+?)` in place of `(.+?)`", (PAGES / "users.md").read_text())
             expect(other, "users.md says nothing of STARTTLS")
