@@ -124,6 +124,13 @@ def a_prebuilt_demo_needs_no_setup():
     expect(code == 0 and re.fullmatch(r"python \S+/demo.py --keep\n", said), said)
 
 
+def help_installs_and_builds_nothing():
+    for command in ("demo", "test", "build", "setup", "package", "image", "chaos", "crash", "fmt", "soak install",
+                    "soak archive", "soak roll", "soak unsigned-char"):
+        code, said = dev(DEBIAN, *command.split(), "--help")
+        expect(code == 0 and re.match(r"usage: |python .* --help\n$", said), f"{command}: {said}")
+
+
 def little_memory_means_one_job():
     awk = 'case $2 in /proc/meminfo) echo MemAvailable: 4194304 | /usr/bin/awk "$1" ;; *) /usr/bin/awk "$@" ;; esac'
     _, said = dev(DEBIAN, "build", awk=awk, nproc="echo 8", bazel="cat build/jobs.bazelrc")
@@ -151,7 +158,7 @@ def main():
     counter = cases.from_arguments(__doc__)
     for case in (other_systems_are_told_what_is_missing, apt_decides_among_alternatives, postfix_is_only_unpacked,
                  locks_are_waited_for, an_interrupted_installation_is_completed, a_terminal_shows_progress,
-                 a_prebuilt_demo_needs_no_setup, little_memory_means_one_job,
+                 a_prebuilt_demo_needs_no_setup, help_installs_and_builds_nothing, little_memory_means_one_job,
                  without_the_registry_only_a_build_goes_on, what_ships_is_optimized):
         counter.run(case.__name__.replace("_", " "), case)
     providers = subprocess.getoutput("LC_ALL=C apt-cache showpkg mail-transport-agent").partition("Reverse Provides")[2]
