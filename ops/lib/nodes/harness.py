@@ -28,11 +28,11 @@ NEWEST_LEVEL = 6  # The highest feature level of today's build, at which its new
 
 
 def find_binary(path):
-    """A built program, from HOLDFAST_BIN or build/bin."""
-    places = [ROOT / "build" / "bin" / path]
-    if os.environ.get("HOLDFAST_BIN"):
-        places.insert(0, pathlib.Path(os.environ["HOLDFAST_BIN"]) / path)
-    for place in places:
+    """A built program, from HOLDFAST_BIN or build/bin.
+
+    Under Bazel, HOLDFAST_BIN is the test's runfiles, and the caller's own is passed as HOLDFAST_PREBUILT."""
+    folders = (os.environ.get("HOLDFAST_PREBUILT"), os.environ.get("HOLDFAST_BIN"), ROOT / "build" / "bin")
+    for place in (pathlib.Path(folder) / path for folder in folders if folder):
         if place.is_file() and os.access(place, os.X_OK):
             return str(place)
     raise FileNotFoundError(f"{path} is not built: run ops/dev build")

@@ -1,7 +1,8 @@
 """Runs the quick tests, with --checks or --extended CI's other tiers, or with --all every test outside soak.
 
 Each test is printed as it finishes, also into build/test.log or build/test-extended.log. The last line is
-`N passed, N failed`, and counts cases. Seeds are fixed; `ops/dev soak` tries fresh ones.
+`N passed, N failed`, and counts cases. Seeds are fixed; `ops/dev soak` tries fresh ones. If HOLDFAST_BIN names a copy
+of build/bin, such as a release build, the process tests use the programs that it contains.
 """
 
 import argparse
@@ -237,6 +238,10 @@ def main() -> int:
         if not os.path.isdir(options.oracle):
             parser.error(f"--oracle: {options.oracle} is not a directory")
         os.environ["HOLDFAST_ORACLE"] = os.path.abspath(options.oracle)
+    if programs := os.environ.get("HOLDFAST_BIN"):
+        if not os.path.isfile(f"{programs}/node/holdfastd"):
+            parser.error(f"HOLDFAST_BIN: {programs} is not a copy of build/bin")
+        os.environ["HOLDFAST_BIN"] = os.path.abspath(programs)
     try:
         targets = selected = test_tiers.select(list_targets(), options.names)
         if options.tier == "extended" and not options.names:
