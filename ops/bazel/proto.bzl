@@ -7,11 +7,12 @@ load(":holdfast.bzl", "unity_srcs")
 
 _COPTS = ["-w", "-g0", "-fno-sanitize=undefined"]
 
-def holdfast_proto(name, deps = [], grpc = False, admin = True, optimize = 0, reflective = False, visibility = None):
+def holdfast_proto(name, deps = [], grpc = False, optimize = 0, reflective = False, visibility = None):
     """Compiles the messages of NAME.proto. `deps` are names of other targets of this macro in the package.
 
     With `grpc`, it also generates the stubs of its services, for holdfast_grpc_stubs to compile.
-    Those of the `admin` API check the size of requests (proto/request_limits.h).
+    They check the size of admin requests (proto/request_limits.h). All stubs of a program must include that header:
+    they share one instance of gRPC's parsing template, and the linker keeps any one.
 
     optimization.bzl describes `optimize`. `reflective` messages are parsed, written and copied by the Protobuf
     library, which is several times slower than generated code, but halves the time to compile them.
@@ -27,7 +28,7 @@ def holdfast_proto(name, deps = [], grpc = False, admin = True, optimize = 0, re
     if grpc:
         deps = deps + access
         outs += [name + ".grpc.pb.h", name + ".grpc.pb.cc"]
-        options = "additional_header_includes=proto/request_limits.h:" if access and admin else ""
+        options = "additional_header_includes=proto/request_limits.h:" if access else ""
         cmd += " --grpc_out=" + options + "$(GENDIR) --plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin"
     native.genrule(
         name = name + "_gen",
