@@ -201,8 +201,11 @@ class Setup {
 
   bool ChangeRunningNode() {
     const GeneratedFile& file = files_.node();
-    if (!Start(files_.InEffect()) || !restore_.CheckRunningNode() ||
-        !services_.Prepare(/*node_runs=*/true) || !member_.Read(file.existing, file.path))
+    // Start() waits until the node accepts mail, which one with the wrong secrets key never does.
+    const bool answers = session_.NodeAnswers();
+    if ((answers && !restore_.CheckRunningNode()) || !Start(files_.InEffect()) ||
+        (!answers && !restore_.CheckRunningNode()) || !services_.Prepare(/*node_runs=*/true) ||
+        !member_.Read(file.existing, file.path))
       return false;
     const std::string data_dir = node::DataDirectoryIn(file.existing);
     std::error_code error;
