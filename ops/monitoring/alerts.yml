@@ -392,6 +392,15 @@ groups:
             Failed mail was evicted from a full disk, and its sender was not told.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/recover-mail.md
 
+      - alert: HoldfastKeptCopiesEvicted
+        expr: min by (job) (increase(holdfast_kept_evicted_bytes_total[1d])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Kept copies were evicted from a full disk, so less mail can be redelivered. See `holdfast kept show`.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/recover-mail.md
+
       - alert: HoldfastMailingPaused
         expr: max by (job) (holdfast_automatic_actions{kind="mailing_pause"}) > 0
         labels:

@@ -280,6 +280,10 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
     "unreported mail is evicted": (World().put("holdfast_unreported_evicted_timestamp_seconds", 60), [
         Alert("HoldfastUnreportedEvicted", WARNING,
               "Failed mail was evicted from a full disk, and its sender was not told.")]),
+    "kept copies are evicted": (World().put("holdfast_kept_evicted_bytes_total", "0x30 9000000x270"), [
+        Alert("HoldfastKeptCopiesEvicted", WARNING,
+              "Kept copies were evicted from a full disk, so less mail can be redelivered. "
+              "See `holdfast kept show`.")]),
     "a primary refuses spam": (World().put("holdfast_unreported_recipients", 900, kind="spam"), []),
     "a receiver refuses us": (World().put("holdfast_pause_seconds_left", 7000, mail="big.example", by="node"), [
         Alert("HoldfastReceiverRefusesUs", WARNING,

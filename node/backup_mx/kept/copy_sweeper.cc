@@ -20,6 +20,8 @@ using KeptPeriod = queue::rows::KeptTotalsRow::Period;
 constexpr absl::Duration kPassInterval = absl::Seconds(1);
 constexpr size_t kCopiesPerPass = 500;
 constexpr uint64_t kRoundBytesMin = uint64_t{4} << 20;
+// An unreported dead letter may be the only trace of its message. It stays while more room is left.
+constexpr uint64_t kLastRoomBytes = kEvictionRoomBytes / 8;
 // About the size of the rows of a dead letter. Small spam to many recipients also takes space.
 constexpr uint64_t kLetterRowBytes = 500;
 
@@ -43,6 +45,10 @@ int EvictionRank(const KeptPeriod& period) {
     default:
       return 1;
   }
+}
+
+int LastRankToEvict(const DiskBudget& disk) {
+  return disk.Room() < kLastRoomBytes ? kUnreportedRank : kUnreportedRank - 1;
 }
 
 }  // namespace
@@ -87,12 +93,17 @@ void CopySweeper::ConsiderEviction() {
   uint64_t kept_bytes = 0;
   uint64_t evicted_bytes = 0;
   uint64_t junk_bytes = 0;
+  uint64_t row_bytes = 0;
+  bool has_evictable = false;
+  const DiskBudget& disk = env_.health.disk();
   for (const Group& group : groups_) {
     if (!group.totals.periods().empty()) kept_bytes += group.totals.content_bytes();
     evicted_bytes += group.totals.evicted_bytes();
     junk_bytes += group.totals.junk_bytes();
     for (const KeptPeriod& period : group.totals.periods()) {
       if (EvictionRank(period) == kJunkRank) junk_bytes += period.copies() * kLetterRowBytes;
+      row_bytes += period.copies() * kLetterRowBytes;
+      has_evictable |= EvictionRank(period) <= LastRankToEvict(disk);
     }
   }
   const absl::Duration now = env_.clock.SinceBoot();
@@ -100,8 +111,9 @@ void CopySweeper::ConsiderEviction() {
     next_round_ = now + kEvictionPause;
   }
   if (round_bytes_ > 0 || now < next_round_) return;
-  const DiskBudget& disk = env_.health.disk();
-  round_bytes_ = BytesToEvict(disk.Room(), kept_bytes);
+  // Less than the smallest round would end no shortage.
+  const bool helps = has_evictable && kept_bytes + row_bytes > kRoundBytesMin;
+  round_bytes_ = helps ? BytesToEvict(disk.Room(), kept_bytes) : 0;
   round_only_junk_ = round_bytes_ == 0;
   if (round_only_junk_ && junk_bytes > 0 && env_.groups.LeaderOf(groups_.front().id).here) {
     const uint64_t allowed = env_.policy.Current()->settings().dead_letters.spam_bytes_max;
@@ -161,7 +173,7 @@ void CopySweeper::Expire(const DutyPass& pass, const Group& group) {
 
 void CopySweeper::Evict(const DutyPass& pass) {
   std::multimap<std::pair<int, int64_t>, std::pair<const Group*, queue::CopyKey>> oldest;
-  const int last_rank = round_only_junk_ ? kJunkRank : kUnreportedRank;
+  const int last_rank = round_only_junk_ ? kJunkRank : LastRankToEvict(env_.health.disk());
   for (int rank = round_from_.first; rank <= last_rank && oldest.size() < kCopiesPerPass; ++rank) {
     for (const Group& group : groups_) {
       for (const KeptPeriod& period : group.totals.periods()) {

@@ -9,7 +9,15 @@ import features
 from small_disks import World, filled
 
 
+def copies_are_evicted(world):
+    """A node with a full disk may be behind, and then refuses to count."""
+    run = world.node.cli("kept", "show", check=False)
+    cases.expect(run.returncode == 0 or "try again" in run.stderr, run.stderr)
+    return run.stdout.startswith("0 copies")
+
+
 def fill(world, count):
+    features.receive(world, lines=50_000)  # Less than 4 MiB of copies would stay.
     running = features.Mailing(world, f"full{count}-", 600)
     running.pause()
     with filled(world.nodes[:count]):
@@ -18,7 +26,7 @@ def fill(world, count):
         before = len(running.copies())
         world.node.cli("mailing", "resume", running.id)
         cases.wait_until(lambda: len(running.copies()) > before, bulk_world.SECONDS, "delivery continues", poll=0.2)
-        cases.wait_until(lambda: features.kept(world) == 0, bulk_world.SECONDS, "copies are evicted", poll=0.2)
+        cases.wait_until(lambda: copies_are_evicted(world), bulk_world.SECONDS, "copies are evicted", poll=0.2)
     result = running.finish()
     features.receive(world)
     features.redeliver(world, 1)
