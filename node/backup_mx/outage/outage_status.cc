@@ -91,8 +91,26 @@ std::shared_ptr<const PrimaryIndex> OutageStatus::Index() const {
   }
   auto index = std::make_shared<const PrimaryIndex>(std::move(hosted));
   MutexLock lock(mutex_);
+  if (index_ != nullptr) CarryFailuresOver(*index_, *index->hosted);
   index_ = index;
   return index;
+}
+
+void OutageStatus::CarryFailuresOver(const PrimaryIndex& former, const HostedDomains& now) const {
+  for (const auto& [name, primary] : former.primaries) {
+    const auto row = states_.find(name);
+    const PrimaryState up;
+    const PrimaryState& state = row == states_.end() ? up : *row->second;
+    const auto noted = failed_at_.find(name);
+    const absl::Time failed = noted == failed_at_.end() ? kNotYet : noted->second;
+    if (state.phase == PrimaryPhase::kUp && failed <= state.returned_at) continue;
+    for (const HostedDomain* before : primary.domains) {
+      const HostedDomain* const domain = now.Find(before->name);
+      if (domain == nullptr || domain->primary == name) continue;
+      absl::Time& latest = failed_at_.try_emplace(domain->primary, kNotYet).first->second;
+      latest = std::max({latest, failed, state.stalled_since, state.returned_at});
+    }
+  }
 }
 
 std::shared_ptr<const PrimaryState> OutageStatus::StateOf(const std::string& primary) const {

@@ -153,6 +153,10 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
 
  private:
   void AddGauges(MetricRegistry& registry) const;
+  // A domain that moves during an outage takes the guard along: a replacement server is as likely
+  // to lack the mailboxes as a reinstalled one.
+  void CarryFailuresOver(const PrimaryIndex& former, const HostedDomains& now) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const PolicyHolder& policy_;
   Counter& deferred_refusals_;
@@ -164,7 +168,7 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
   absl::Time delivered_at_ ABSL_GUARDED_BY(mutex_) = kNotYet;
   std::unordered_map<std::string, std::shared_ptr<const PrimaryState>> states_
       ABSL_GUARDED_BY(mutex_);
-  std::unordered_map<std::string, absl::Time> failed_at_ ABSL_GUARDED_BY(mutex_);
+  mutable std::unordered_map<std::string, absl::Time> failed_at_ ABSL_GUARDED_BY(mutex_);
   std::unordered_map<std::string, QueuedMail> waiting_ ABSL_GUARDED_BY(mutex_);
   std::set<std::string> probe_requests_ ABSL_GUARDED_BY(mutex_);
   IsVerified verified_ ABSL_GUARDED_BY(mutex_);

@@ -336,6 +336,24 @@ def new_primary():
         world.mailboxes.open()  # The world stops it at the end.
 
 
+def empty_replacement():
+    """No address is known, and most of the mail has had no attempt."""
+    with sink.Sink() as other, World(profile='dsn: ALWAYS probe_interval: "1s"', postfix_primary=False) as world:
+        world.mailboxes.close()
+        recipients = [user for user in USERS if user.endswith(DOMAIN)]
+        identities = queue_mail(world, 3, recipients, "first")
+        wait_state(world, "unreachable")
+        identities |= queue_mail(world, 30, recipients)
+        other.refuse(DOMAIN, "550 5.1.1 User unknown")
+        world.host(DOMAIN, primary=f"[127.0.0.1]:{other.port}")
+        cases.wait_until(lambda: other.counts()["rejected"] >= 10, SECONDS, "refusals")
+        other.refuse(DOMAIN, None)
+        world.mailboxes.open()  # The world stops it at the end.
+        cases.wait_for_end(lambda: not bounces(world) and len(identities - {one.id for one in other.account_parts()[0]}),
+                           lambda: f"{shown(world.node)}\n{world.node.log_tail(10)}", poll=0.2)
+        expect_equal(len(bounces(world)), 0, "bounces")
+
+
 def quota_and_expiry():
     profile = f'{QUICK} queue_bytes_max: 20000 expiry: "1h" expiry_warning: "2h"'
     with World(profile=profile, domains=(DOMAIN, SECOND), users=USERS, contact=CONTACT, retry_waits=HOURLY) as world:
@@ -366,6 +384,7 @@ def main():
     counter.run("the return is gentle", gentle_return)
     counter.run("fetchmail sends ETRN", etrn_by_fetchmail)
     counter.run("a new primary gets the deferred mail at once", new_primary)
+    counter.run("a replacement without mailboxes causes no bounce", empty_replacement)
     counter.run("quota and expiry warning", quota_and_expiry)
     return counter.finish()
 
