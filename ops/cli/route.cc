@@ -44,9 +44,18 @@ void AddTest(CLI::App* route, Session& session) {
                       << "\n";
       }
     }
-    if (!response.ok()) {
-      session.Fail(format("node {} cannot deliver to this destination", response.node_id()));
-    }
+    if (response.ok()) return;
+    const auto works = [&response](bool of_fallback) {
+      bool last_is_ok = false;
+      for (const admin::RouteStep& step : response.steps()) {
+        if (step.what().starts_with("fallback: ") == of_fallback) last_is_ok = step.ok();
+      }
+      return last_is_ok;
+    };
+    session.Fail(format("node {} cannot deliver to this destination{}", response.node_id(),
+                        works(false)  ? " through the fallback"
+                        : works(true) ? " except through the fallback"
+                                      : ""));
   });
 }
 

@@ -10,6 +10,13 @@
 #include "queue/state/rows.h"
 
 namespace holdfast::queue {
+namespace {
+
+// The outcome rule that keeps mail from a route's fallback. A reroute overrides it.
+constexpr std::string_view kFirstHopOnlyRule = "in_doubt_at_first_hop";
+constexpr uint32_t kRerouteReleasesStateVersion = 6;
+
+}  // namespace
 
 absl::Status ApplyStep::ForEach(const google::protobuf::RepeatedPtrField<std::string>& queue_ids,
                                 absl::Status (ApplyStep::*verb)(const QueueId&, MessageRow&)) {
@@ -136,6 +143,10 @@ absl::Status ApplyStep::RerouteOne(const QueueId& id, MessageRow& message) {
     UnitRow after = unit.row;
     after.set_destination(reroute.destination());
     after.set_due_us(reroute.stamped_us());
+    for (rows::RecipientRow& recipient : *after.mutable_recipients()) {
+      if (recipient.rule() == kFirstHopOnlyRule && StateVersion() >= kRerouteReleasesStateVersion)
+        recipient.clear_rule();
+    }
     ledger_.ChangeUnit(unit.key, &unit.row, &after, reroute.stamped_us());
     result_.events.push_back(AttemptsAsked{unit.key, after.destination()});
   }

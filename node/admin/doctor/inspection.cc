@@ -155,15 +155,26 @@ void Doctor::InspectNextMember(Diagnosis* out) const {
 void Doctor::InspectOutbound(const std::string& destination, Diagnosis* out) const {
   // The default policy would route the mail elsewhere.
   if (stopping_ || !parts_.policy.known()) return;
-  Awaited<RouteProbeReport> awaited;
-  parts_.queues.Probe({destination, std::nullopt, parts_.policy.Current()}, awaited.Callback());
-  const std::optional<RouteProbeReport> report = awaited.Wait(kOutboundTimeout, IsStopping());
-  Finding finding{Verdict::kFail, "outbound", "the next hop did not answer in time", {}};
-  if (report && !report->steps.empty()) {
-    if (report->ok) finding.verdict = Verdict::kOk;
-    finding.text = format("{}: {}", report->route, report->steps.back().what);
-  }
-  out->Add(NodeSubject(self_), finding, "holdfast route test " + ShellWord(destination));
+  RouteProbeTask task{destination, std::nullopt, parts_.policy.Current()};
+  const bool has_idle_fallback = task.Route().fallback != nullptr;
+  const Awaited<RouteProbeReport> of_route;
+  const Awaited<RouteProbeReport> of_fallback;
+  parts_.queues.Probe(task, of_route.Callback());
+  task.of_fallback = true;
+  if (has_idle_fallback) parts_.queues.Probe(task, of_fallback.Callback());
+  const absl::Duration deadline = parts_.clock.SinceBoot() + kOutboundTimeout;
+  const auto add = [&](const Awaited<RouteProbeReport>& awaited, Verdict failure, const char* hop) {
+    const std::optional<RouteProbeReport> report =
+        awaited.Wait(deadline - parts_.clock.SinceBoot(), IsStopping());
+    Finding finding{failure, "outbound", format("{} did not answer in time", hop), {}};
+    if (report && !report->steps.empty()) {
+      if (report->ok) finding.verdict = Verdict::kOk;
+      finding.text = format("{}: {}", report->route, report->steps.back().what);
+    }
+    out->Add(NodeSubject(self_), finding, "holdfast route test " + ShellWord(destination));
+  };
+  add(of_route, Verdict::kFail, "the next hop");
+  if (has_idle_fallback) add(of_fallback, Verdict::kWarn, "the fallback");
 }
 
 }  // namespace holdfast::node

@@ -86,8 +86,9 @@ struct NamedRule {
 
 constexpr NamedRule kOutcomeRules[] = {
     {OutcomeRule::kInDoubtAtFirstHop, "in_doubt_at_first_hop",
-     "the first next hop of a route with a fallback has not answered the final dot",
-     "retried there until it expires, and never takes the fallback",
+     "the first next hop of a route with a fallback may have the message, as after an unanswered "
+     "dot",
+     "retried there until it expires, and takes the fallback only after `holdfast queue reroute`",
      [](const Ruling& on) {
        return on.facts.is_in_doubt_at_first_hop &&
               (!on.is_permanent() || on.recipient.calls_for_fallback || on.recipient.is_unproven);

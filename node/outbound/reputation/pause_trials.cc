@@ -218,6 +218,9 @@ void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
   if (policy->pauses() == nullptr || !policy->pauses()->HoldsTested(now)) return;
   const Pause* tested = trial ? policy->pauses()->Find(trial.mapped()) : nullptr;
   if (tested != nullptr && (!tested->is_tested() || !tested->Holds(now))) tested = nullptr;
+  // The message went to its route's first next hop instead, so the fallback's trial is still due.
+  if (tested != nullptr && task.tests_first_hop)
+    pause_store_.Update(WithTrialAt(*std::exchange(tested, nullptr), now));
   const bool is_accepted = ShowsAcceptance(task, report);
   if (tested != nullptr && !is_accepted) {
     Pause next = *tested;

@@ -85,18 +85,17 @@ absl::Status RouteFallbacks::Prepare(AttemptTask& task) {
       parts_.apply.Post([done = std::move(done)] { done({}); });
     };
     task.slot.warm = false;
-  } else if (task.last_rule == RuleName(OutcomeRule::kInDoubtAtFirstHop)) {
-    return MakeStatus(absl::StatusCode::kUnavailable,
-                      "not sent to the fallback, because {} may have the message already",
-                      record->mail.place);
-  } else if (!MissedProvider(*first.fallback, task.providers).empty()) {
-    deferred_.push_back({record->mail.RecordName(), task.group, task.queue_id});
-    if (deferred_.size() > kFallbackDeferredMax) deferred_.pop_front();
-    return MakeStatus(absl::StatusCode::kUnavailable,
-                      "not sent to the fallback, because only {} can carry out its control fields",
-                      fmt::join(task.providers, " and "));
+    return absl::OkStatus();
   }
-  return absl::OkStatus();
+  const bool is_in_doubt = task.last_rule == RuleName(OutcomeRule::kInDoubtAtFirstHop);
+  if (!is_in_doubt && MissedProvider(*first.fallback, task.providers).empty())
+    return absl::OkStatus();
+  deferred_.push_back({record->mail.RecordName(), task.group, task.queue_id});
+  if (deferred_.size() > kFallbackDeferredMax) deferred_.pop_front();
+  return MakeStatus(absl::StatusCode::kUnavailable, "not sent to the fallback, because {}",
+                    is_in_doubt ? format("{} may have the message already", record->mail.place)
+                                : format("only {} can carry out its control fields",
+                                         fmt::join(task.providers, " and ")));
 }
 
 std::optional<absl::Duration> RouteFallbacks::Suspect(const AttemptTask& task,

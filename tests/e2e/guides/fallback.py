@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import itertools
+import json
 import os
 import re
 import shlex
@@ -170,6 +171,46 @@ def mail_returns_while_the_fallback_is_down(two):
     return f"delivered after {seconds:.0f} s"
 
 
+def a_paused_fallback_is_tested_while_the_first_refuses(two):
+    two.first.answers = {"DOT": "554 5.7.1 Your account has been suspended"}
+    two.second.answers = {"MAIL": "550 5.7.1 The from address does not match a verified Sender Identity"}
+    sent = [one for number in range(18) for one in two.send(1, domain=f"far{number % 4}.example")]
+    two.wait(lambda: any(one["kind"] == "next_hop_pause" and two.second.hop[-5:] in str(one)
+                         for one in two.node.cli_json("action", "list")["actions"]), "the fallback's pause", poll=0.5)
+    two.second.answers = {}
+    seconds = two.arrive(two.second, sent)
+    two.expect_return(needs_mail=True)
+    return f"delivered after {seconds:.0f} s"
+
+
+def an_operator_releases_mail_in_doubt_to_the_fallback(two):
+    two.first.answers = {"DOT": scripted_smtp.HANG_UP}
+    doubtful = two.send(1)
+    two.wait(lambda: any(f"to={doubtful[0]}" in line and "event=deferred" in line
+                         for node in two.world.nodes for line in node.log_text().splitlines()), "it is in doubt")
+    two.first.close()
+    two.wait(lambda: any(re.search(rf"to={doubtful[0]}.*may have the message", node.log_text())
+                         for node in two.world.nodes), "it waits")
+    [message] = two.node.cli_json("queue", "list")["messages"]
+    two.wait(lambda: two.node.cli("queue", "reroute", message["queue_id"], "--via", "far.example", "--yes",
+                                  check=False).returncode == 0, "no attempt is under way")
+    two.arrive(two.second, doubtful)
+    two.first.answers = {}
+    two.first.open()
+    two.expect_return()
+
+
+def doctor_tests_the_idle_fallback(two):
+    two.second.answers = {"AUTH": "535 5.7.8 Authentication failed"}
+    found = [one for one in json.loads(two.node.cli("--output", "json", "doctor", check=False).stdout)["findings"]
+             if one["check"] == "outbound"]
+    expect_equal({(one["verdict"], "535" in one["text"]) for one in found}, {("ok", False), ("warn", True)}, found)
+    said = two.node.cli("route", "test", "example.net", check=False).stderr
+    expect("destination through the fallback" in said, said)
+    two.second.answers = {}
+    two.node.cli("secret", "set", "second", input_text="second-password")
+
+
 def a_primary_has_a_second_host(two):
     with scripted_smtp.Host(netns.HUB) as first, scripted_smtp.Host(netns.HUB) as second:
         command = guide.block(PAGE, "hosted add").replace("[mail1.customer.example]", first.hop)
@@ -189,7 +230,9 @@ def main():
         two = Providers(stack)
         for case in (a_refused_recipient_stays_with_the_first, an_unreachable_provider,
                      an_unanswered_dot_and_paused_mail_wait_for_the_first, a_primary_has_a_second_host,
-                     mail_returns_while_the_fallback_is_down, an_ended_subscription_bounces_nothing):
+                     mail_returns_while_the_fallback_is_down, an_ended_subscription_bounces_nothing,
+                     an_operator_releases_mail_in_doubt_to_the_fallback, doctor_tests_the_idle_fallback,
+                     a_paused_fallback_is_tested_while_the_first_refuses):
             counter.run(case.__name__.replace("_", " "), case, two)
         for verb, reply in (("AUTH", "535 5.7.8 Authentication failed"), ("MAIL", "550 5.7.1 Account suspended"),
                             ("DOT", "550 5.4.5 Daily user sending limit exceeded"), ("DOT", "451 Unclear")):
