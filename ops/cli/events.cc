@@ -63,7 +63,7 @@ void AddEvents(CLI::App& app, Session& session) {
           },
           "only these event types: accepted, delivered, deferred, bounced, expired, suppressed, "
           "removed, held, released, complained, unsubscribed, unclassified, action_began, "
-          "action_ended, unreported, evicted, digest")
+          "action_ended, unreported, evicted, digest, opened, clicked")
       ->delimiter(',');
   events->add_option("--after", *request->mutable_after(),
                      "resume after the event with this cursor (shown by --output json)");

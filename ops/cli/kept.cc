@@ -106,6 +106,32 @@ void WarnOfRepeats(const admin::RedeliverBeginResponse& response, Session& sessi
                           CountOf(response.redelivered_before(), "recipient"));
 }
 
+// A redelivered copy has the time of its new delivery, and so leaves a period that ends earlier.
+void WarnOfMovedCopies(const admin::KeptSelection& selection, Session& session) {
+  admin::RedeliverListResponse list;
+  if (!selection.has_until() || selection.failed() || selection.waiting() ||
+      !session.Ask(&KeptStub::RedeliverList, admin::RedeliverListRequest(), &list).ok()) {
+    return;
+  }
+  for (const admin::RedeliveryJob& job : list.jobs()) {
+    const admin::KeptSelection& earlier = job.selection();
+    const bool shares_domains =
+        selection.domains().empty() || earlier.domains().empty() ||
+        std::ranges::find_first_of(selection.domains(), earlier.domains()) !=
+            selection.domains().end();
+    if (job.messages() == 0 || !job.to().empty() || earlier.failed() || !shares_domains ||
+        earlier.since().seconds() >= selection.until().seconds() ||
+        earlier.until().seconds() < selection.since().seconds() ||
+        job.begun().seconds() < selection.until().seconds()) {
+      continue;
+    }
+    session.err() << format(
+        "warning: job {} redelivered mail of this period at {}. Those copies now have that time; "
+        "give a later --until to select them\n",
+        job.job(), TimeText(job.begun()));
+  }
+}
+
 void CountRedelivery(Session& session, admin::RedeliverBeginRequest request) {
   admin::RedeliverBeginResponse total;
   do {
@@ -182,6 +208,7 @@ void FinishRedelivery(Session& session, const std::string& id, bool is_new) {
 void RunRedeliver(Session& session, admin::RedeliverBeginRequest request) {
   if (HasLetterConditions(request.selection()) && !NodeKnowsDeadLetters(session)) return;
   if (request.selection().failed()) DefaultToAllDomains(request.mutable_selection());
+  WarnOfMovedCopies(request.selection(), session);
   if (request.dry_run()) return CountRedelivery(session, request);
   admin::RedeliverBeginResponse begun;
   if (!CallWithRetries(session, &KeptStub::RedeliverBegin, request, &begun)) return;

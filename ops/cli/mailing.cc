@@ -127,7 +127,8 @@ void AddMailingStatus(CLI::App& mailing, Session& session) {
   });
 }
 
-// A list of a cancelled mailing that lacks recipients must not pass for a complete one.
+// A list of a cancelled mailing that lacks recipients must not pass for a complete one, nor
+// a recipient in doubt for one without mail.
 void CheckCancelled(Session& session, const std::string& id, uint64_t listed) {
   admin::GetMailingRequest request;
   request.set_id(id);
@@ -135,6 +136,12 @@ void CheckCancelled(Session& session, const std::string& id, uint64_t listed) {
   session.AllowSeconds(session.options().timeout_seconds);
   if (!session.Call(&MailingStub::GetMailing, request, &response)) return;
   const auto& counts = response.mailing().counts();
+  if (listed > 0 && counts.in_doubt() > 0) {
+    session.err() << format(
+        "warning: this mailing had {} in doubt. Such recipients may be listed although their "
+        "message has arrived; `holdfast trace ADDRESS` shows the attempt\n",
+        CountOf(counts.in_doubt(), "attempt"));
+  }
   const uint64_t unsent = counts.cancelled() + counts.waiting();
   if (response.mailing().state() != "cancelled" || listed >= unsent) return;
   session.Fail(

@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -361,6 +362,29 @@ class MailingSender {
     return false;
   }
 
+  // Each user has its own keys, so a repetition with another --user would not be recognized.
+  bool ConfirmOtherUser(const std::string& key) {
+    admin::ListMailingsResponse recent;
+    session_.AllowSeconds(session_.options().timeout_seconds);
+    // If this fails, so does the next call, with its own message.
+    (void)session_.Ask(&MailingStub::ListMailings, admin::ListMailingsRequest(), &recent);
+    std::set<std::string> users{request_.user()};
+    for (const admin::Mailing& one : recent.mailings()) users.insert(one.user());
+    std::string earlier;
+    for (const std::string& user : users) {
+      admin::GetMailingRequest request;
+      request.set_idempotency_key(key);
+      request.set_user(user);
+      admin::MailingResponse found;
+      if (!session_.Ask(&MailingStub::GetMailing, request, &found).ok()) continue;
+      if (user == request_.user()) return true;
+      if (found.mailing().state() != "draft") earlier = found.mailing().id();
+    }
+    if (earlier.empty()) return true;
+    Warn(format("mailing {} has the same list and content, with another --user", earlier));
+    return !arguments_.may_ask || Confirm(session_, "Send them once more");
+  }
+
   // Creates the draft for this input, or finds the mailing that an earlier run created. With
   // --again, the input's mailings are numbered, so that an interrupted repetition resumes too.
   bool FindDraft() {
@@ -373,6 +397,7 @@ class MailingSender {
       if (!FindEarlierMailing()) return false;
       if (result_.repeated()) return true;
     }
+    if (!arguments_.again && !ConfirmOtherUser(hash.Key(1))) return false;
     admin::CreateMailingRequest request = request_;
     request.set_draft(true);
     request.set_no_warnings(true);

@@ -238,7 +238,10 @@ class WebhookSender::Worker {
       cursor_.set_failing_since_us(absl::ToUnixMicros(parts_.clock.Now()));
     }
     failing_since_us_ = cursor_.failing_since_us();
-    cursor_.set_last_error(smtp::Printable(Message(why), kWebhookErrorBytesMax));
+    // The fault may be that of this node's network, disk or key.
+    cursor_.set_last_error(format("{} (sent from {})",
+                                  smtp::Printable(Message(why), kWebhookErrorBytesMax),
+                                  parts_.hostname));
     Log(LogLevel::kWarn, "webhook_failed",
         {{"webhook", row_.name},
          {"reason", cursor_.last_error()},

@@ -148,6 +148,7 @@ def rolled_back_mailboxes_are_refilled():
         expect(len(export(fresh, BOB, "bob")[large]) > 2_400_000, "the large message on the new node")
         expect("body_mended" not in fresh.log_text(), "the new node lacked a body")
         selection = ("--primary", store.primary, "--since", since)
+        period = (*selection, "--until", next_second(), "--dry-run")
         counted = fresh.cli_json("redeliver", *selection, "--dry-run")
         expect_equal((counted["messages"], counted["recipients"]), ("32", "38"), "the dry run")
         # Paused, because a delivery that is under way when its node is killed may be repeated.
@@ -161,6 +162,7 @@ def rolled_back_mailboxes_are_refilled():
         restored = max(store.messages(BOB).values(), key=len)
         expect(restored.split(b"\nReceived: ", 2)[2] == before[BOB][-1].split(b"\nReceived: ", 2)[2], "other bytes")
         expect_equal(copies(fresh), 41, "copies: those of the redelivery replace the old ones")
+        expect(f"warning: job {job} redelivered" in fresh.cli("redeliver", *period).stderr, "the old period is empty")
         expect(f"job {job}: --primary" in fresh.cli("audit", "list").stdout, "the audit log")
         expect_equal(len(world.outside.records()), 0, "DSNs")
         recover_alone(world, fresh)

@@ -144,6 +144,8 @@ def second_run(world):
     command = (world, list_of(["again@x.example"]), "again")
     ids = [send(*command, *flags)["mailing"]["id"] for flags in ([], [], ["--again"])]
     expect_equal((ids[0] == ids[1], ids[0] == ids[2], len(world.arrived("again@x.example"))), (True, False, 2), "again")
+    said = world.node.cli(*arguments(*command, "--user", "slow")).stderr
+    expect(f"mailing {ids[0]} has the same list and content, with another --user" in said, said)
     # Releases up to 0.3.0 sent to unsubscribed rows too, so this is the mailing that they made of the list.
     command = (world, "email,status\nstays@x.example,subscribed\nleft@x.example,unsubscribed\n", "upgrade")
     ids = [send(*command, *flags)["mailing"]["id"] for flags in (["--include-unsubscribed"], [])]

@@ -39,7 +39,8 @@ def listed(world, name):
 def wait_state(world, name, state, problem=""):
     def reached():
         now = listed(world, name)
-        return now["state"] == state and problem in now["problem"]
+        return now["state"] == state and problem in now["problem"] and (
+            state != "failing" or "(sent from " in now["problem"])
     cases.wait_until(reached, SECONDS, lambda: f"{state}: {listed(world, name)}", poll=0.2)
 
 
