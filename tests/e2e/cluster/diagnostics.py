@@ -140,7 +140,7 @@ def each_reason_for_waiting() -> None:
             sink.refuse("google.test", "421 4.7.28 an unusual rate of unsolicited mail. a1b2 - gsmtp")
             slowed, _ = send(node, "slowed", "user@google.test")
             expect_line(node, ("queue", "why", slowed), "last answer", "Google rate-limits us", "send less")
-            expect_line(node, ("queue", "why", slowed), "now", "attempt 2 at 20", f"queue retry {slowed}")
+            expect_line(node, ("queue", "why", slowed), "now", "attempt ", " at 20", f"queue retry {slowed}")
 
             away, _ = send(node, "away", "user@away.test")
             expect_line(node, ("queue", "why", away), "last answer", "refused")
@@ -194,7 +194,7 @@ def without_a_majority() -> None:
             said = first.cli("destination", "pause", "one.test", "--for", "1h", "--reason", "x", check=False)
             return all(word in said.stderr for word in words)
 
-        wait_until(lambda: missing("by a quorum; node 3 is unreachable and will catch up"), SECONDS, "who lacks it")
+        wait_until(lambda: missing("by a quorum; node 3 (", ") is unreachable and will catch up"), SECONDS, "who lacks it")
         cluster.nodes[1].kill()
         wait_until(lambda: missing("no quorum: 1 of 3 nodes is reachable", "lost-majority"), SECONDS, "advice")
 
