@@ -1,5 +1,8 @@
 #include "node/outbound/feedback/tracking_recorder.h"
 
+#include <sys/resource.h>
+#include <unistd.h>
+
 #include <utility>
 #include <vector>
 
@@ -18,6 +21,8 @@ constexpr size_t kTrackingFewMax = 10;
 constexpr absl::Duration kTrackingShortPause = absl::Milliseconds(100);
 constexpr absl::Duration kTrackingLongPause = absl::Milliseconds(500);
 constexpr absl::Duration kTrackingStopTimeout = absl::Seconds(2);
+// For setpriority(2). Mail has priority; the lowest would let this thread hold shared locks too long.
+constexpr int kTrackingNiceness = 10;
 
 // "https://shop.example". The rest of a link may be a credential.
 std::string SiteOfLink(std::string_view url) {
@@ -66,6 +71,7 @@ bool TrackingRecorder::IsPastStop() const {
 }
 
 void TrackingRecorder::RecordWaiting() {
+  (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), kTrackingNiceness);
   while (!IsPastStop()) {
     const bool is_done = RecordBatch();
     MutexLock lock(mutex_);

@@ -4,14 +4,19 @@ A tracked mailing of --recipients is delivered first. Each run then measures --s
 with --rate requests a second for its images and links. Each request has its own connection, without TLS, and is the
 first of its recipient as long as there are enough. Meanwhile messages and unsubscribe requests alternate. A message is
 timed from its request to its arrival at the receiver.
+
+Real browsers take no CPU time from the nodes, so the process that plays them runs only on an otherwise idle core.
+The result shows the rate that it reached.
 """
 
 import argparse
+import collections
 import concurrent.futures
 import contextlib
 import http.client
 import itertools
 import json
+import os
 import quopri
 import re
 import socket
@@ -29,7 +34,7 @@ POLICY = 'streams { name: "bulk" unsubscribe_url: "http://localhost" allow_track
 HTML = '<a href="https://shop.example/offers?utm_source=newsletter&amp;reader={{email}}">Offers</a> {{unsubscribe_url}}'
 SENDER = f"news@{SENDER_DOMAIN}"
 PROBE_SECONDS = 0.02
-CLIENT_THREADS = 4
+REQUESTS_OPEN_MAX = 20
 DELIVERY_SECONDS = 1800
 
 
@@ -58,20 +63,17 @@ class Sender(Signing):
 
 def request_all(ports: list[int], paths: list[str], rate: float) -> float:
     """Returns the requests a second that it reached."""
+    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
     begin = time.monotonic()
-
-    def request(number: int) -> None:
+    clients: collections.deque[socket.socket] = collections.deque()
+    for number, path in enumerate(paths):
         time.sleep(max(0.0, begin + number / rate - time.monotonic()))
-        with socket.create_connection(("127.0.0.1", ports[number % len(ports)])) as client:
-            client.sendall(f"GET {paths[number]} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
-            cases.expect(client.recv(4096)[9:12] in (b"200", b"302"), "a request was refused")
-
-    def request_part(first: int) -> None:
-        for number in range(first, len(paths), CLIENT_THREADS):
-            request(number)
-
-    with concurrent.futures.ThreadPoolExecutor(CLIENT_THREADS) as threads:
-        list(threads.map(request_part, range(CLIENT_THREADS)))
+        clients.append(socket.socket())
+        clients[-1].connect(("127.0.0.1", ports[number % len(ports)]))
+        clients[-1].sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+        while len(clients) > (REQUESTS_OPEN_MAX if number + 1 < len(paths) else 0):
+            with clients.popleft() as client:
+                cases.expect(client.recv(4096)[9:12] in (b"200", b"302"), "a request was refused")
     return len(paths) / (time.monotonic() - begin)
 
 
@@ -135,10 +137,10 @@ def run(options: argparse.Namespace, machine: str) -> int:
                 beside += new_beside
         dropped = total(relay, "holdfast_tracking_dropped_total")
     print(f"{statistics.median(rates):,.0f} requests a second; {dropped} were not counted")
-    print(f"{'median, ms':12}{'without':>9}{'beside':>9}{'ratio':>7}")
-    for name, samples in times.items():
-        before, after = (1000 * statistics.median(one) for one in samples)
-        print(f"{name:12}{before:9.1f}{after:9.1f}{after / before:7.2f}")
+    print(f"{'ms':18}{'without':>9}{'beside':>9}{'ratio':>7}")
+    for (name, samples), percent in itertools.product(times.items(), (50, 95)):
+        before, after = (1000 * statistics.quantiles(one, n=100)[percent - 1] for one in samples)
+        print(f"{f'{name}, p{percent}':18}{before:9.1f}{after:9.1f}{after / before:7.2f}")
     return 0
 
 
