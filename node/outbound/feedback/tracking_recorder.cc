@@ -21,7 +21,7 @@ constexpr size_t kTrackingFewMax = 10;
 constexpr absl::Duration kTrackingShortPause = absl::Milliseconds(100);
 constexpr absl::Duration kTrackingLongPause = absl::Milliseconds(500);
 constexpr absl::Duration kTrackingStopTimeout = absl::Seconds(2);
-// For setpriority(2). Mail has priority; the lowest would let this thread hold shared locks too long.
+// For setpriority(2). Mail has priority. At 19, this thread would hold shared locks for too long.
 constexpr int kTrackingNiceness = 10;
 
 // "https://shop.example". The rest of a link may be a credential.

@@ -349,8 +349,8 @@ def empty_replacement():
         cases.wait_until(lambda: other.counts()["rejected"] >= 10, SECONDS, "refusals")
         other.refuse(DOMAIN, None)
         world.mailboxes.open()  # The world stops it at the end.
-        cases.wait_for_end(lambda: not bounces(world) and len(identities - {one.id for one in other.account_parts()[0]}),
-                           lambda: f"{shown(world.node)}\n{world.node.log_tail(10)}", poll=0.2)
+        cases.wait_until(lambda: bounces(world) or identities <= {one.id for one in other.account_parts()[0]}, SECONDS,
+                         lambda: f"all mail: {shown(world.node)}\n{world.node.log_tail(10)}", poll=0.2)
         expect_equal(len(bounces(world)), 0, "bounces")
 
 

@@ -194,7 +194,8 @@ def without_a_majority() -> None:
             said = first.cli("destination", "pause", "one.test", "--for", "1h", "--reason", "x", check=False)
             return all(word in said.stderr for word in words)
 
-        wait_until(lambda: missing("by a quorum; node 3 (", ") is unreachable and will catch up"), SECONDS, "who lacks it")
+        wait_until(lambda: missing("by a quorum; node 3 (", ") is unreachable and will catch up"), SECONDS,
+                   "who lacks it")
         cluster.nodes[1].kill()
         wait_until(lambda: missing("no quorum: 1 of 3 nodes is reachable", "lost-majority"), SECONDS, "advice")
 
