@@ -93,7 +93,6 @@ void CopySweeper::ConsiderEviction() {
   uint64_t kept_bytes = 0;
   uint64_t evicted_bytes = 0;
   uint64_t junk_bytes = 0;
-  uint64_t row_bytes = 0;
   bool has_evictable = false;
   const DiskBudget& disk = env_.health.disk();
   for (const Group& group : groups_) {
@@ -102,7 +101,6 @@ void CopySweeper::ConsiderEviction() {
     junk_bytes += group.totals.junk_bytes();
     for (const KeptPeriod& period : group.totals.periods()) {
       if (EvictionRank(period) == kJunkRank) junk_bytes += period.copies() * kLetterRowBytes;
-      row_bytes += period.copies() * kLetterRowBytes;
       has_evictable |= EvictionRank(period) <= LastRankToEvict(disk);
     }
   }
@@ -111,9 +109,7 @@ void CopySweeper::ConsiderEviction() {
     next_round_ = now + kEvictionPause;
   }
   if (round_bytes_ > 0 || now < next_round_) return;
-  // Less than the smallest round would end no shortage.
-  const bool helps = has_evictable && kept_bytes + row_bytes > kRoundBytesMin;
-  round_bytes_ = helps ? BytesToEvict(disk.Room(), kept_bytes) : 0;
+  round_bytes_ = has_evictable ? BytesToEvict(disk.Room(), kept_bytes) : 0;
   round_only_junk_ = round_bytes_ == 0;
   if (round_only_junk_ && junk_bytes > 0 && env_.groups.LeaderOf(groups_.front().id).here) {
     const uint64_t allowed = env_.policy.Current()->settings().dead_letters.spam_bytes_max;

@@ -8,8 +8,7 @@
 //    here or not. It begins while there is still room for new mail. The store returns space with a
 //    delay, so a round evicts a bounded part, and the next one follows kEvictionPause after the
 //    last eviction by any node. Spam and mail for never-known recipients go first, and other
-//    unreported dead letters only when hardly any room is left. Copies that together take less
-//    than the smallest round stay.
+//    unreported dead letters only when hardly any room is left.
 //  - The leader of the first group evicts the former kind beyond the policy's `spam_bytes_max`.
 //
 // Without copies it costs one read for each group and second, and nothing below feature level 3.

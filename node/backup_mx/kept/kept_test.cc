@@ -372,17 +372,6 @@ TEST_F(CopySweeperTest, SpamIsEvictedFirstAndUnreportedMailLast) {
   EXPECT_EQ(queue::ReadKeptTotals(rows.tables())->losses().evicted(), 1u);
 }
 
-TEST_F(CopySweeperTest, CopiesThatCannotEndAShortageStay) {
-  KeptQueue& rows = groups_.queues[0];
-  rows.Fail(1, /*spam=*/false, /*bytes=*/1000);
-  rows.Keep(2, {"b@one.test"}, 3600, command::RESULT_DELIVERED, kMiB);
-  SetRoom(0);
-  Run(30);
-  MailSelection all;
-  all.kind = MailSelection::Kind::kKept;
-  EXPECT_EQ(rows.Select(all), (Found{"1 b@one.test", "2 b@one.test"}));
-}
-
 TEST_F(CopySweeperTest, SpamIsLimitedAlthoughTheDiskHasRoom) {
   KeptQueue& rows = groups_.queues[1];
   for (uint32_t id = 1; id <= 8; ++id) rows.Fail(id, /*spam=*/id > 1, /*bytes=*/1000);

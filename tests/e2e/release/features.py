@@ -21,12 +21,11 @@ def configure(world):
     world.node.cli("suppression", "add", SUPPRESSED, "--user", "shop")
 
 
-def receive(world, lines=1):
+def receive(world):
     """Mail for the listed recipient arrives and is kept; another recipient is refused."""
     before, kept_before = len(world.arrived(ALICE)), kept(world)
     with world.smtp(user=None) as client:
-        refused = client.sendmail("a@outside.test", [ALICE, f"nobody@{DOMAIN}"],
-                                  f"Subject: {before}\r\n\r\n" + f"{'x' * 98}\r\n" * lines)
+        refused = client.sendmail("a@outside.test", [ALICE, f"nobody@{DOMAIN}"], f"Subject: {before}\r\n\r\nx\r\n")
     expect_equal([code for code, _ in refused.values()], [550], "refusals")
     world.wait_for(ALICE, before + 1)
     wait_until(lambda: kept(world) > kept_before, SECONDS, "a copy is kept", poll=0.1)

@@ -17,7 +17,6 @@ def copies_are_evicted(world):
 
 
 def fill(world, count):
-    features.receive(world, lines=50_000)  # Less than 4 MiB of copies would stay.
     running = features.Mailing(world, f"full{count}-", 600)
     running.pause()
     with filled(world.nodes[:count]):

@@ -13,7 +13,7 @@ from cases import expect, wait_until
 from stored_items import SECONDS
 
 POLICY = 'dead_letters { digest_delay: "1s" digest_interval: "1s" }'
-ROUND_BYTES = 5 << 20  # More than one round of eviction takes. Less than a round is never evicted.
+ROUND_BYTES = 5 << 20  # More than one round of eviction takes.
 
 
 def dead_letter(world, name, **more):
@@ -43,7 +43,7 @@ def unreported_mail_is_evicted_last(world):
 
 
 def an_eviction_is_reported(world):
-    letter = dead_letter(world, "evicted", size=ROUND_BYTES)
+    letter = dead_letter(world, "evicted")
     with small_disks.filled(world.nodes):
         wait_reported(world, letter.queue_id, 1)
     run = world.node.cli("redeliver", "--unreported", letter.queue_id, check=False)
@@ -55,8 +55,7 @@ def mail_that_fails_on_full_disks_is_reported(world):
     with world.smtp(user=None, source=bulk_world.TRUSTED) as client:
         client.mail("")
         client.rcpt("user@late.test")
-        reply = client.data("Subject: late\r\n\r\n" + f"{'x' * 98}\r\n" * (ROUND_BYTES // 100))[1]
-        queue_id = re.search(r"\b[0-9A-Z]{16}\b", reply.decode())[0]
+        queue_id = re.search(r"\b[0-9A-Z]{16}\b", client.data("Subject: late\r\n\r\nx\r\n")[1].decode())[0]
     with small_disks.filled(world.nodes):
         world.sink.refuse("late.test", "554 5.3.4 Message too big")
         wait_reported(world, queue_id, 2)
