@@ -81,6 +81,7 @@ def all_parts(minutes: int, rounds: int, labels: list[str]) -> list[Part]:
         script("faults in pairs", f"cluster/fault_pairs.py --draws 40 --seed {fresh}"),
         script("storage errors", "cluster/storage_errors.py --all"),
         *(dev(f"upgrade of {name}", f"soak roll --release {name}") for name in released.EARLIER),
+        script("upgrade of an installation", "release/upgrade_from_setup.py"),
         script("cluster upgrade", "remote/rolling.py --release 0.2.0"),
         script("distant sites", f"remote/sites.py --minutes {minutes}"),
         *(dev(f"simulation {floor}", f"sim --minutes {minutes} --from {fresh} --floor {floor}")

@@ -32,6 +32,7 @@ import sink
 from tools import must
 
 PROGRAMS = pathlib.Path("/mnt/bin")  # The user `holdfast` may be unable to enter the build directory.
+PROGRAM_PATHS = ("node/holdfastd", "ops/cli/holdfast")
 SYSTEMCTL = '#!/bin/sh\necho "$1" > "$MACHINE/request"; read -r code < "$MACHINE/reply"; exit "$code"\n'
 STARTED = re.compile("event=(not_)?ready ")
 # As in holdfastd.service.
@@ -49,7 +50,7 @@ def install_programs() -> None:
     if os.path.isdir("/usr/share/dns"):  # The real root key does not fit the test's DNS.
         must("mount", "-t", "tmpfs", "tmpfs", "/usr/share/dns")
     PROGRAMS.mkdir()
-    for program in ("node/holdfastd", "ops/cli/holdfast"):
+    for program in PROGRAM_PATHS:
         target = PROGRAMS / pathlib.Path(program).name
         target.touch()
         must("mount", "--bind", harness.find_binary(program), target)
@@ -65,6 +66,7 @@ class Machine(harness.Node):
         self.name, self.address, self.smtp_port, self.http_port, self.api_port = name, address, 25, 7080, 443
         for unused in self.directory.iterdir():
             unused.unlink()
+        self._programs = PROGRAMS / self.directory.name
         self.etc = self.directory / "etc"
         self.config = self.etc / "node.textproto"
         must("install", "-d", "-g", "holdfast", "-m", "750", self.etc)
@@ -84,9 +86,16 @@ class Machine(harness.Node):
     def data(self) -> pathlib.Path:
         return self.directory / "lib"
 
+    def install(self, programs: pathlib.Path | None) -> None:
+        """Replaces this machine's programs as a package does. `programs` is like build/bin; None means this build."""
+        self._programs.mkdir(exist_ok=True)
+        for program in PROGRAM_PATHS:
+            must("install", programs / program if programs else harness.find_binary(program), self._programs / "new")
+            (self._programs / "new").rename(self._programs / pathlib.Path(program).name)
+
     def command(self, *words: object) -> list[str]:
         """A command line that runs on this machine, as root."""
-        environment = {"PATH": f"{PROGRAMS}:{os.environ['PATH']}", "MACHINE": self.directory,
+        environment = {"PATH": f"{self._programs}:{PROGRAMS}:{os.environ['PATH']}", "MACHINE": self.directory,
                        "XDG_CONFIG_HOME": self.directory, **self.options.environment}
         return [*self.options.enter, "unshare", "--mount", "sh", "-c", guide_site.ENTER, str(self.directory),
                 "env", "-C", str(self.directory), *(f"{name}={value}" for name, value in environment.items()),
@@ -165,12 +174,14 @@ class Site(contextlib.ExitStack):
 
     With `local`, a single node shares the test's network instead, and so reaches servers on 127.0.0.1.
     `dns` serves `zone`, `sink` receives at `next_hop`, and `tls` has the options for `certificate`, with all names.
+    New machines get `programs`, such as those of a release, instead of this build.
     """
 
-    def __init__(self, local: bool = False, domain: str = "example.com", environment: dict[str, str] | None = None):
+    def __init__(self, local: bool = False, domain: str = "example.com", environment: dict[str, str] | None = None,
+                 programs: pathlib.Path | None = None):
         super().__init__()
         install_programs()
-        self._local, self._domain = local, domain
+        self._local, self._domain, self._programs = local, domain, programs
         self.nodes: list[Machine] = []
         self.cluster = Cluster(self.nodes)
         self.shared_name = f"relay.{domain}"
@@ -196,6 +207,8 @@ class Site(contextlib.ExitStack):
         place = ("127.0.0.1", ()) if self._local else (self.links.host(number).address, self.links.host(number).enter)
         name = name or f"relay{number}.{self._domain}"
         self.nodes.append(self.enter_context(Machine(name, *place, self.environment)))
+        if self._programs:
+            self.nodes[-1].install(self._programs)
         return self.nodes[-1]
 
     def setup(self, *options: str, role: str = "smarthost", postmaster: str = "admin@example.org",
