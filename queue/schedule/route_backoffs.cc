@@ -34,9 +34,4 @@ std::string RouteBackoffs::WhyOf(const std::string& route) const {
 
 void RouteBackoffs::WakeUp(const std::string& route) { ended_ += backoffs_.erase(route); }
 
-void RouteBackoffs::WakeUpAll() {
-  ended_ += backoffs_.size();
-  backoffs_.clear();
-}
-
 }  // namespace holdfast::queue

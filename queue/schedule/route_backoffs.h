@@ -33,7 +33,6 @@ class RouteBackoffs {
 
   // Ends the route's backoff.
   void WakeUp(const std::string& route);
-  void WakeUpAll();
   // Increases when a backoff ends early.
   uint64_t ended() const { return ended_; }
 

@@ -547,7 +547,6 @@ void RaftCore::ReportSnapshot(NodeId peer, bool arrived) {
 }
 
 void RaftCore::set_may_campaign(bool may) { impl_->may_campaign = may; }
-bool RaftCore::may_campaign() const { return impl_->may_campaign; }
 
 bool RaftCore::HasReady() const { return impl_->HasReady(); }
 
@@ -568,7 +567,6 @@ void RaftCore::ApplyDone(const ApplyToken& done) {
   impl_->CheckInvariants();
 }
 
-NodeId RaftCore::id() const { return impl_->id; }
 Role RaftCore::role() const { return impl_->role; }
 NodeId RaftCore::leader() const { return impl_->leader; }
 Term RaftCore::term() const { return impl_->term; }

@@ -208,7 +208,6 @@ class RaftCore {
   // A drained node follows, votes and stores, but never starts an election, not even when a leader
   // asks for it. Leadership it has is not given up by this alone: transfer it.
   void set_may_campaign(bool may);
-  bool may_campaign() const;
 
   bool HasReady() const;
   [[nodiscard]] Ready TakeReady();
@@ -219,7 +218,6 @@ class RaftCore {
   // The entries of an ApplyTask are applied.
   void ApplyDone(const ApplyToken& done);
 
-  NodeId id() const;
   Role role() const;
   NodeId leader() const;  // kNoNode: unknown.
   Term term() const;
