@@ -191,7 +191,7 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
       }
       webhook.set_state(paused ? "paused" : failing ? "failing" : "active");
       webhook.set_problem(paused ? stored.paused() : cursor.last_error());
-      webhook.set_node_id(parts_.groups.LeaderOf(group).node.value());
+      webhook.set_node_id(WebhookNode(parts_, group, cursor).value());
       webhook.set_events_sent(cursor.events_sent());
       *webhook.mutable_set_aside() = SetAsideEventsOf(*records, row.name);
       if (cursor.last_success_us() != 0) {

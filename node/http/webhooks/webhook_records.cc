@@ -1,13 +1,18 @@
 #include "node/http/webhooks/webhook_records.h"
 
+#include <algorithm>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/crc32c.h"
 #include "node/http/webhooks/event_json.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/groups/propose_and_wait.h"
+#include "node/replication/peers/peers.h"
 #include "proto/command.pb.h"
 #include "queue/state/feedback.h"
 
@@ -15,6 +20,12 @@ namespace holdfast::node {
 namespace {
 
 constexpr absl::Duration kCursorCommitTimeout = absl::Seconds(5);
+
+bool IsReadyNode(const NodeEnv& env, NodeId node) {
+  if (node == env.self) return env.health.Ready().ok();
+  const std::optional<HeardBeat> last = env.peers.beats().Of(node);
+  return last && last->beat.ready() && env.clock.SinceBoot() - last->heard <= Peers::kSilentAfter;
+}
 
 }  // namespace
 
@@ -95,6 +106,21 @@ absl::Status CommitWebhookCursor(Groups& groups, const Clock& clock, GroupId gro
       ProposeAndWait(groups, clock, group, std::move(command), {}, deadline);
   if (result.status.ok()) cursor.set_version(cursor.version() + 1);
   return result.status;
+}
+
+NodeId WebhookNode(const NodeEnv& env, GroupId group, const command::WebhookCursor& cursor) {
+  const KnownLeader leader = env.groups.LeaderOf(group);
+  if (leader.node == NodeId{}) return {};
+  const NodeId named{cursor.node_id()};
+  if (named != NodeId{} && IsReadyNode(env, named)) return named;
+  return leader.node != env.self || leader.here ? leader.node : NodeId{};
+}
+
+NodeId NextWebhookNode(const NodeEnv& env) {
+  std::vector<NodeId> peers = env.peers.peers();
+  std::ranges::rotate(peers, std::ranges::upper_bound(peers, env.self));
+  const auto next = std::ranges::find_if(peers, [&](NodeId one) { return IsReadyNode(env, one); });
+  return next == peers.end() ? NodeId{} : *next;
 }
 
 }  // namespace holdfast::node

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/status.h"
 #include "node/http/webhooks/webhook_request.h"
+#include "node/replication/env/node_env.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/records/record_store.h"
 #include "node/runtime/history/event_reader.h"
@@ -47,5 +48,11 @@ absl::StatusOr<command::WebhookCursor> LoadWebhookCursor(const Groups& groups, G
 // is not based on the stored one.
 absl::Status CommitWebhookCursor(Groups& groups, const Clock& clock, GroupId group,
                                  command::WebhookCursor& cursor);
+
+// The node that sends a webhook: the one that its cursor names while that is ready, and otherwise
+// the leader of its group. 0 if the group has no leader, because no cursor can be committed then.
+NodeId WebhookNode(const NodeEnv& env, GroupId group, const command::WebhookCursor& cursor);
+// The ready node that follows this one, in a cycle; 0 if there is none.
+NodeId NextWebhookNode(const NodeEnv& env);
 
 }  // namespace holdfast::node

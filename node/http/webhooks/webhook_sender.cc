@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <optional>
 #include <thread>
 #include <utility>
 
@@ -26,6 +27,10 @@ constexpr absl::Duration kWebhookIdleWait = absl::Milliseconds(250);
 constexpr absl::Duration kBusyCommitInterval = absl::Milliseconds(100);
 // While the filter skips all events, the cursor is committed this often.
 constexpr absl::Duration kSkippedCommitInterval = absl::Seconds(10);
+// A node keeps a failing webhook for as long as it had failed before, within these bounds. Each
+// move restarts the backoff, so moves become rare while the receiver is down for all nodes.
+constexpr absl::Duration kWebhookTurnMin = absl::Seconds(10);
+constexpr absl::Duration kWebhookTurnMax = absl::Minutes(10);
 constexpr size_t kWebhookErrorBytesMax = 300;
 constexpr int kGone = 410;
 
@@ -80,7 +85,10 @@ class WebhookSender::Worker {
   void Run() {
     while (!cancelled_) {
       const absl::Status status = Follow();
-      if (!status.ok() && !cancelled_) RecordFailure(status, backoff_);
+      if (!status.ok() && !cancelled_) {
+        RecordFailure(status, backoff_);
+        ConsiderHandOver();
+      }
       Sleep(backoff_);
       if (!status.ok()) backoff_ = std::min(2 * backoff_, kWebhookBackoffMax);
     }
@@ -92,6 +100,8 @@ class WebhookSender::Worker {
   absl::Status Follow() {
     HOLDFAST_ASSIGN_OR_RETURN(cursor_, LoadWebhookCursor(parts_.groups, group_, row_));
     failing_since_us_ = cursor_.failing_since_us();
+    // The next commit then stops a node that sends but is not heard here.
+    if (NodeId{cursor_.node_id()} != parts_.self) cursor_.clear_node_id();
     if (parts_.history == nullptr) {
       return absl::FailedPreconditionError(
           "history is disabled on the node that sends this webhook; enable it on all nodes");
@@ -176,6 +186,7 @@ class WebhookSender::Worker {
   void Finish(const Response& response, WebhookWindow& window) {
     WebhookWindow::Answer answer{.timed_out = absl::IsDeadlineExceeded(response.answer.status())};
     if (response.answer.ok()) {
+      unanswered_since_.reset();
       answer.status = response.answer->code;
       const absl::Time now = parts_.clock.Now();
       answer.retry_after = std::max(RetryAfterOf(*response.answer, now), now) - now;
@@ -196,6 +207,24 @@ class WebhookSender::Worker {
     if (answer.status == kGone) Pause();
     if (verdict.event) failure = Annotate(failure, format("event {}", verdict.event->id()));
     RecordFailure(failure, verdict.retry_in);
+    // A batch that times out may only be too large.
+    if (!response.answer.ok() && (!answer.timed_out || verdict.event)) ConsiderHandOver();
+  }
+
+  // After a failure that another node may not have.
+  void ConsiderHandOver() {
+    const absl::Duration now = parts_.clock.SinceBoot();
+    if (!unanswered_since_) unanswered_since_ = now;
+    const absl::Duration here = now - *unanswered_since_;
+    const absl::Duration before =
+        parts_.clock.Now() - absl::FromUnixMicros(cursor_.failing_since_us()) - here;
+    if (here < std::clamp(before, kWebhookTurnMin, kWebhookTurnMax)) return;
+    const NodeId next = NextWebhookNode(parts_);
+    if (next == NodeId{} || !parts_.level.Has(Feature::kWebhookFailover)) return;
+    cursor_.set_node_id(next.value());
+    if (CommitWebhookCursor(parts_.groups, parts_.clock, group_, cursor_).ok())
+      Log(LogLevel::kInfo, "webhook_moved", {{"webhook", row_.name}, {"to", next.value()}});
+    Cancel();  // Also after a failed commit: a new worker reads the cursor again.
   }
 
   // Before the cursor passes them.
@@ -222,6 +251,7 @@ class WebhookSender::Worker {
       Log(LogLevel::kInfo, "webhook_recovered", {{"webhook", row_.name}});
     }
     backoff_ = kWebhookBackoffMin;
+    unanswered_since_.reset();
     cursor_.set_cursor(progress.cursor);
     cursor_.clear_failing_since_us();
     cursor_.clear_last_error();
@@ -284,6 +314,7 @@ class WebhookSender::Worker {
   absl::Duration backoff_ = kWebhookBackoffMin;  // After a failure of this node.
   uint64_t counted_ = 0;  // The events of the window that `cursor_` includes.
   absl::Duration quiet_until_;
+  std::optional<absl::Duration> unanswered_since_;
   // Events that were set aside, each with its last failure.
   std::vector<std::pair<admin::MailEvent, std::string>> unrecorded_;
 
@@ -319,18 +350,22 @@ WebhookSender::~WebhookSender() { Stop(); }
 
 void WebhookSender::FollowWebhooks() {
   const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
-  const auto leads = [this](const std::string& name) {
-    return parts_.groups.LeaderOf(WebhookGroup(name, parts_.queue_groups)).here;
+  const auto sends = [this](const RecordRow& row) {
+    const GroupId group = WebhookGroup(row.name, parts_.queue_groups);
+    // The leader's worker reports a cursor that cannot be read.
+    const command::WebhookCursor cursor =
+        LoadWebhookCursor(parts_.groups, group, row).value_or(command::WebhookCursor());
+    return WebhookNode(parts_, group, cursor) == parts_.self;
   };
   MutexLock lock(mutex_);
   if (stopped_) return;
   std::erase_if(workers_, [](const auto& entry) { return entry.second->ended(); });
   for (const auto& [name, worker] : workers_) {
     const RecordRow* const row = records->Find(kWebhookKind, name);
-    if (row == nullptr || row->version != worker->version() || !leads(name)) worker->Cancel();
+    if (row == nullptr || row->version != worker->version() || !sends(*row)) worker->Cancel();
   }
   for (const RecordRow& row : records->All(kWebhookKind)) {
-    if (workers_.contains(row.name) || !leads(row.name)) continue;
+    if (workers_.contains(row.name) || !sends(row)) continue;
     if (WebhookOf(row).paused().empty()) workers_[row.name] = std::make_unique<Worker>(*this, row);
   }
 }

@@ -1,8 +1,9 @@
 // node/http/webhooks/webhook_sender.h
-// WebhookSender posts mail events for the webhooks whose queue group this node leads. Each webhook
+// WebhookSender posts mail events for the webhooks whose WebhookNode() is this node. Each webhook
 // has a thread that reads the history, sends what its WebhookWindow allows, and commits the
 // cursor of the acknowledged events. So events arrive at least once, and a slow receiver delays
-// neither mail nor other webhooks. Redirects are failures. 410 pauses the webhook.
+// neither mail nor other webhooks. Redirects are failures. 410 pauses the webhook. A node that gets
+// no HTTP response, or lacks history or the secret, hands the webhook to the next node.
 //
 // Threads:  thread-safe. A duty of the background context starts and ends the workers.
 // Lifetime: everything in Parts outlives Stop().
@@ -40,7 +41,7 @@ class WebhookSender {
   void Stop();
 
  private:
-  // Starts and ends threads as records and leaders change.
+  // Starts and ends threads as records and WebhookNode() change.
   void FollowWebhooks();
 
   class Worker;

@@ -60,6 +60,7 @@ enum class Feature : uint32_t {
   kProviderBinding = 6,  // Recipient.providers.
   kStoredTemplates = 6,
   kTracking = 6,  // Opens and clicks.
+  kWebhookFailover = 6,
 };
 
 constexpr uint32_t LevelOf(Feature feature) { return static_cast<uint32_t>(feature); }

@@ -1,6 +1,7 @@
 """Webhooks and GET /v1/events, by the commands of docs/guides/webhooks.md, through outages of both sides."""
 
 import base64
+import dataclasses
 import json
 import re
 import shlex
@@ -21,6 +22,7 @@ import harness
 import installed_world
 import netns
 import reports_world as reports
+import upgrades
 from cases import expect, expect_equal
 
 GUIDE = harness.ROOT / "docs/guides/webhooks.md"
@@ -352,6 +354,30 @@ def https():
     expect_equal(reports.verify(secret, crm.taken("/")), {"ok"}, "signatures")
 
 
+def one_node_cannot_connect():
+    """The first node does not trust the receiver's certificate."""
+    with tempfile.TemporaryDirectory() as folder:
+        trusted = certs.self_signed(folder)
+        with (bulk_world.World(nodes=3, environment={"SSL_CERT_FILE": str(trusted[0])}) as world,
+              reports.Receiver(trusted) as crm):
+            node = world.node
+            node.terminate()
+            node.options = dataclasses.replace(node.options, environment={})
+            node.start()
+            upgrades.wait_whole(world.cluster)
+            for group in range(1, len(world.cluster.status()["groups"])):
+                world.cluster.transfer(group, 1)
+            node.cli("webhook", "add", "crm", crm.url)
+            send(world, "first", 1)
+            cases.wait_until(crm.events, SECONDS, lambda: f"events from another node: {listed(world, 'crm')}")
+            wait_state(world, "crm", "active")
+            expect_equal(listed(world, "crm")["node_id"], "2", "the sending node")
+            world.nodes[1].kill()
+            send(world, "second", 1)
+            cases.wait_until(lambda: "second0@people.test" in str(crm.events()), SECONDS,
+                             lambda: f"events after the loss of that node: {listed(world, 'crm')}")
+
+
 def main():
     counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
     netns.require()
@@ -368,6 +394,7 @@ def main():
         counter.run("no event is lost in outages of both sides", outages, world)
     counter.run("what the history has lost arrives as missing", lost_history)
     counter.run("an HTTPS receiver needs a trusted certificate", https)
+    counter.run("a webhook leaves a node that cannot connect", one_node_cannot_connect)
     return counter.finish()
 
 
