@@ -105,7 +105,8 @@ void Node::Impl::AnswerEarly() {
   node_.shutdown.Add(StopPhase::kThreads, [this] { node_.io.Stop(); });
   node_.early = std::make_unique<StartupResponder>(
       StartupResponder::Parts{node_.io.first(), *node_.listener, state_.health,
-                              [this] { return Listen(); }},
+                              [this] { return Listen(); },
+                              settings_.tls && settings_.tls->certificate_file.empty()},
       EarlyFacts{settings_.admin.socket, settings_.node_id, settings_.hostname, clock_.Now(),
                  state_.level.build().min, state_.level.build().max, nullptr,
                  [this] { return forming_.load(); }, settings_.admin.tcp,

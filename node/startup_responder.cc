@@ -72,6 +72,7 @@ void StartupResponder::OnNoSpace(const std::string& data_dir) {
        {"needed_files", kSpaceToOpen.files},
        {"advice", "free some space on this file system; the node then continues automatically"}});
   parts_.health.SetNoSpace(true);
+  if (parts_.has_only_stored_certificates) OnWaiting("insufficient storage");
   (void)parts_.listen();  // The listener may already be accepting.
   // Ready to answer, if only with 452: the service manager must not end it.
   (void)NotifySystemd("READY=1\nSTATUS=waiting for free disk space");
@@ -79,6 +80,7 @@ void StartupResponder::OnNoSpace(const std::string& data_dir) {
 
 void StartupResponder::OnSpaceBack(const std::string& data_dir) {
   const FreeSpace free = FreeSpaceOf(data_dir).value_or(FreeSpace());
+  waits_.store(false);
   parts_.health.SetStarting(kStarts);
   parts_.health.SetNoSpace(false);
   Log(LogLevel::kInfo, "space_back", {{"free_bytes", free.bytes}});

@@ -28,6 +28,7 @@ class StartupResponder {
     NodeHealth& health;
     // Starts the listener; false if it was already accepting.
     std::function<bool()> listen;
+    bool has_only_stored_certificates = false;
   };
 
   // `about.reason` is filled in here.
@@ -38,7 +39,8 @@ class StartupResponder {
   void WaitsNoMore();
   // The same while it waits for an operator. Clients are not told `why`, which names files.
   void OnOutOfService(const std::string& why);
-  // Clients get 452 from the first call until the second.
+  // Clients get 452 from the first call until the second. If STARTTLS needs the store, they get 421
+  // instead, because a client that requires TLS would give up before MAIL.
   void OnNoSpace(const std::string& data_dir);
   void OnSpaceBack(const std::string& data_dir);
   // Releases the admin socket for AdminService.

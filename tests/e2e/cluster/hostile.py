@@ -5,6 +5,7 @@ import os
 import pathlib
 import random
 import select
+import smtplib
 import socket
 import struct
 import subprocess
@@ -429,6 +430,25 @@ def disk_has_no_byte_left():
         return line
 
 
+def full_disk_with_stored_certificates():
+    """A client that requires STARTTLS would give up before MAIL, so the greeting refuses it."""
+    with small_disk_node(harness.free_port()) as node:
+        node.config.write_text(node.config.read_text() + "tls { stored: true }\n")
+        node.start()
+        node.terminate()
+        fill_disk(node)
+        node.spawn()
+        wait_until(lambda: restarted_for_space(node) and "insufficient" in node.http("/readyz")[1], 20, node.log_tail)
+
+        def greeting():
+            with contextlib.closing(smtplib.SMTP(timeout=cases.HANG_SECONDS)) as client:
+                return client.connect("127.0.0.1", node.smtp_port)
+        code, text = greeting()
+        expect(code == 421 and b"insufficient storage" in text, f"{code} {text}")
+        (node.disk / "filler").unlink()
+        wait_until(lambda: greeting()[0] == 220, 30, node.log_tail)
+
+
 DNS_ANSWERS = {
     "servfail.test": dns_responder.Answer(rcode=dns_responder.SERVFAIL),
     "ourselves.test": dns_responder.Answer(((dns_responder.MX, "10 host.ourselves.test"),)),
@@ -528,6 +548,7 @@ CASES = (
 )
 DISK_CASES = (
     ("a disk without a byte left", disk_has_no_byte_left),
+    ("a full disk with stored certificates", full_disk_with_stored_certificates),
 )
 
 
