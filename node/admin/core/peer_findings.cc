@@ -97,6 +97,8 @@ std::vector<Problem> LoginProblems(const RefusedLoginMap& logins, const PolicySn
   for (const auto& [key, route] : policy.settings().routes) {
     // The problem of a fallback in use names its cause.
     if (!route.login || policy.FallbackRecord(route, "") != nullptr) continue;
+    // No mail waits for an idle fallback. The doctor warns of its login.
+    if (route.is_fallback && policy.fallbacks_in_use() == 0) continue;
     const auto found = logins.find(FindingText(LoginName(route)));
     if (found == logins.end()) {
       AddAddressProblems(logins, route, &problems);

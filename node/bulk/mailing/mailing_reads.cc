@@ -138,7 +138,12 @@ absl::Status Mailings::Get(const MailingCaller& caller, const admin::GetMailingR
   admin::Mailing& mailing = *response->mutable_mailing();
   mailing = DetailsOfMailing(*parts_, store_->WithCampaignPause(status));
   const bool is_sending = mailing.state() == "sending" && mailing.counts().waiting() > 0;
-  if (is_sending && !request.id().empty() && parts_->estimate) {
+  if (is_sending && std::cmp_equal(response->late_groups_size(), parts_->queue_groups)) {
+    mailing.clear_waiting_reasons();
+    mailing.add_waiting_reasons(
+        "this node reaches no leader, and without a quorum no mail is sent; see `holdfast "
+        "overview`");
+  } else if (is_sending && !request.id().empty() && parts_->estimate) {
     if (auto estimate = parts_->estimate(status))
       *mailing.mutable_estimate() = *std::move(estimate);
   }

@@ -178,6 +178,18 @@ def times(api):
     expect(mailing["counts"]["expired"] == 1 and mailing["ended"][:19] >= deadline[:19], mailing)
 
 
+def without_a_quorum(world):
+    world.node.cli("destination", "pause", "paused.test", "--for", "1h", "--reason", "a test")
+    mailing = world.request("POST", "/v1/mailings", {"from": SENDER, "subject": "x", "text": "x",
+                                                     "recipients": [{"email": "a@paused.test"}]}).json()["mailing"]
+    for node in world.nodes[1:]:
+        node.kill()
+
+    def reasons():
+        return world.node.cli_json("mailing", "status", mailing["id"])["mailing"]["waiting_reasons"]
+    cases.wait_until(lambda: "without a quorum" in reasons()[0], SECONDS, reasons, poll=0.3)
+
+
 def main():
     counter = cases.Cases(sys.argv[2] if sys.argv[1:2] == ["--only"] else None)
     with World(nodes=3, policy=POLICY) as world:
@@ -187,6 +199,7 @@ def main():
                                ("users are separate", users_are_separate), ("pause, resume and cancel", verbs),
                                ("mail expires at not_after", times), ("drafts are limited", drafts_are_limited)):
             counter.run(name, function, api)
+        counter.run("a missing quorum is given as the reason for waiting", without_a_quorum, world)
     return counter.finish()
 
 

@@ -211,6 +211,22 @@ def doctor_tests_the_idle_fallback(two):
     two.node.cli("secret", "set", "second", input_text="second-password")
 
 
+def a_login_refused_at_the_fallback_is_a_problem_only_while_it_is_used(two):
+    def is_reported():
+        return '"login_refused"' in two.node.cli("--output", "json", "overview", check=False).stdout
+    two.second.answers = {"AUTH": "535 5.7.8 Authentication failed"}
+    two.second.close()
+    two.second.open()
+    two.first.close()
+    sent = two.send()
+    two.wait(is_reported, "the problem")
+    two.first.open()
+    two.arrive(two.first, sent)
+    two.wait(lambda: not two.actions() and not is_reported(), "its end", poll=0.5)
+    two.second.answers = {}
+    two.node.cli("secret", "set", "second", input_text="second-password")
+
+
 def a_primary_has_a_second_host(two):
     with scripted_smtp.Host(netns.HUB) as first, scripted_smtp.Host(netns.HUB) as second:
         command = guide.block(PAGE, "hosted add").replace("[mail1.customer.example]", first.hop)
@@ -232,6 +248,7 @@ def main():
                      an_unanswered_dot_and_paused_mail_wait_for_the_first, a_primary_has_a_second_host,
                      mail_returns_while_the_fallback_is_down, an_ended_subscription_bounces_nothing,
                      an_operator_releases_mail_in_doubt_to_the_fallback, doctor_tests_the_idle_fallback,
+                     a_login_refused_at_the_fallback_is_a_problem_only_while_it_is_used,
                      a_paused_fallback_is_tested_while_the_first_refuses):
             counter.run(case.__name__.replace("_", " "), case, two)
         for verb, reply in (("AUTH", "535 5.7.8 Authentication failed"), ("MAIL", "550 5.7.1 Account suspended"),
