@@ -83,7 +83,7 @@ class Receiver(scripted_smtp.Host):
     """The MX host of the mailing. It limits the rate of each source address while `is_throttling`."""
 
     def __init__(self):
-        self.is_throttling, self.throttled, self.sources = True, 0, collections.Counter()
+        self.is_throttling, self.refusals, self.sources = True, collections.Counter(), collections.Counter()
         self._accepted_at, self._lock = collections.defaultdict(list), threading.Lock()
         super().__init__(netns.HUB, 25, {"MAIL": self._limit, "DOT": self._count})
 
@@ -91,7 +91,7 @@ class Receiver(scripted_smtp.Host):
         with self._lock:
             times, now = self._accepted_at[session.socket.getpeername()[0]], time.monotonic()
             if self.is_throttling and sum(now - at < 5 for at in times) >= 5 * MESSAGES_PER_SECOND:
-                self.throttled += 1
+                self.refusals[session.socket.getpeername()[0]] += 1
                 return f"{THROTTLED}\n{scripted_smtp.HANG_UP}"
             return times.append(now)
 
@@ -106,7 +106,7 @@ def today():
 
 class World:
     def __init__(self, stack, old):
-        self.old, self.began = old, today()
+        self.old, self.began, self.restarts = old, today(), 0
         site = self.site = stack.enter_context(installed.Site(programs=old))
         self.folder, self.nodes = site.home, site.nodes
         self.receiver = stack.enter_context(Receiver())
@@ -145,7 +145,7 @@ class World:
         self.client.start()
         self.mailing = mailings.send(self, mailings.list_of(READERS), "News", "--stream", "news",
                                      "--no-wait")["mailing"]["id"]
-        self.wait(lambda: self.receiver.throttled and set(WARMING) <= set(self.receiver.sources), "throttling")
+        self.wait(lambda: self.receiver.refusals and set(WARMING) <= set(self.receiver.sources), "throttling")
         return self.mail_flows()
 
     def mail_flows(self):
@@ -156,14 +156,18 @@ class World:
         expect_equal(self.client.refused, [], "refusals")
         self.wait(lambda: len(self.receiver.taken) > readers, "the mailing continues")
         return (f"{len(self.client.accepted)} accepted; mailing at {len(self.receiver.taken)} of {len(READERS)}, "
-                f"throttled {self.receiver.throttled} times")
+                f"throttled {self.receiver.refusals.total()} times")
 
-    def install(self, number, programs):
-        node = self.client.changing = self.nodes[number - 1]
-        node.install(programs)
+    def restart(self, node):
+        self.client.changing = node
+        self.restarts += 1
         node.cli("node", "restart")
         self.site.wait_healthy()
         self.client.changing = None
+
+    def install(self, number, programs):
+        self.nodes[number - 1].install(programs)
+        self.restart(self.nodes[number - 1])
         self.wait(lambda: (self.versions()[number - 1] == RELEASE) == (programs == self.old), "its version")
         expect_equal([node.listening() for node in self.nodes], self.ports, "open ports")
         return self.mail_flows()
@@ -177,10 +181,7 @@ class World:
     def settings_are_unchanged(self):
         exported = self.node.cli("export").stdout
         self.node.cli("apply", "-", "--dry-run", input_text=exported)
-        self.client.changing = self.nodes[1]
-        self.nodes[1].cli("node", "restart")
-        self.site.wait_healthy()
-        self.client.changing = None
+        self.restart(self.nodes[1])
         expect_equal([node.listening() for node in self.nodes], self.ports, "open ports")
         expect_equal(self.node.cli("export").stdout, exported, "the cluster file")
 
@@ -209,8 +210,12 @@ class World:
         expect_equal(sorted(self.receiver.delivered()), sorted(READERS), "its recipients")
         for address in self.node.cli_json("pool", "list")["pools"][0]["addresses"]:
             if address["ip"] in WARMING and today() == self.began:
-                counted = [(int(one["sent_today"]), int(one["allowance_today"])) for one in address["receivers"]]
-                expect_equal(counted, [(self.receiver.sources[address["ip"]], FIRST_DAY)], address["ip"])
+                [counted] = address["receivers"]
+                expect_equal(int(counted["allowance_today"]), FIRST_DAY, address["ip"])
+                # An attempt counts from its intent on, also if it is throttled or a restart ends it.
+                undelivered = int(counted["sent_today"]) - self.receiver.sources[address["ip"]]
+                expect(0 <= undelivered <= self.receiver.refusals[address["ip"]] + self.restarts,
+                       f"{counted}: {self.receiver.sources} accepted, {self.receiver.refusals} refused")
         return f"from {dict(self.receiver.sources)}; equal replicas: {self.site.cluster.compare_replicas()}"
 
 
