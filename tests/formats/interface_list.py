@@ -23,7 +23,8 @@ CLI, DAEMON = "ops/cli/holdfast", "node/holdfastd"
 HTTP_PATHS = ("/", "/healthz", "/metrics", "/overview.json", "/readyz", "/readyz/caught-up", "/status.json")
 PROVIDER_PATHS = ("/v3/mail/send", *("/v3/{domain}/" + rest for rest in (
     "messages", "messages.mime", "events", "events/{page}", "bounces", "bounces/{address}", "complaints",
-    "complaints/{address}", "unsubscribes", "unsubscribes/{address}")))
+    "complaints/{address}", "unsubscribes", "unsubscribes/{address}", "templates", "templates/{name}",
+    "templates/{name}/versions", "templates/{name}/versions/{tag}")))
 MAIL_EVENTS = "event (mail)"
 FIELD = descriptor_pb2.FieldDescriptorProto
 

@@ -101,7 +101,9 @@ def surrounded(cluster, site, old=None):
         yield World(cluster, site, hosts, webhook, old.level_5 if old else {}, old)
 
 
-class _Cluster(cluster_module.Cluster):
+class FixedCluster(cluster_module.Cluster):
+    """Its nodes have the same peer ports in each run."""
+
     def _make(self, number, join):
         self.ports = PEER_PORTS
         return super()._make(number, join)
@@ -114,7 +116,7 @@ def _prepared(old, name=None):
         options = site.options(routes={"*": HOP["good"]}, policy_file=not name, policy_extra=POLICY,
                                retry_waits=("1h",), expiry="5d")
         options.environment |= {"no_proxy": "*", "HOLDFAST_SUPERVISED": "1"}
-        with _Cluster(3, options, sample.CLUSTER_ID) as cluster, surrounded(cluster, site, old) as world:
+        with FixedCluster(3, options, sample.CLUSTER_ID) as cluster, surrounded(cluster, site, old) as world:
             if name:
                 sample.unpack(name, sample.FILES, site.files)
                 for number, node in enumerate(cluster.nodes, 1):
@@ -257,11 +259,12 @@ def _fill_acme(world):
 
 def _fill_members(world):
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        applied = pool.submit(world.node.cli, "apply", "-", input_text=MEMBERS, timeout=SECONDS)
+        # Since 0.6.0 the exit code reports the ports of the node files.
+        applied = pool.submit(world.node.cli, "apply", "-", input_text=MEMBERS, timeout=SECONDS, check=False)
         while concurrent.futures.wait([applied], 0.1).not_done:
             for node in world.cluster.nodes:
                 rebuilds.supervise(node)
-        applied.result()
+        expect("changes made" in applied.result().stdout, f"{applied.result()}")
 
 
 def _kill_during_a_rebuild(world):

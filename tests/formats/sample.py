@@ -5,8 +5,7 @@ with what must still be there. Its policy routes all mail to a port on which not
 
 From feature level 2 on the archive also has the folder `files`: the secrets key and a backup, and for a single node a
 bundle and a `sendmail` spool (side_files.py). All keys and passwords in it were made for the sample.
-level_3.py adds the state of that level. delivery_state.py, level_4.py, interrupted_work.py and level_5.py make
-samples of their own.
+level_3.py adds the state of that level. The modules that separate_samples.py lists make samples of their own.
 """
 
 import contextlib
@@ -104,9 +103,10 @@ class Sample:
     bundle_names: dict[str, str] = dataclasses.field(default_factory=dict)
     # The keys, ids and answers that level_3.fill() returned.
     level_3: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
-    # The same of level_4.make() and level_5.make().
+    # The same of make() in level_4.py, level_5.py and level_6.py.
     level_4: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
     level_5: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
+    level_6: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
 
 
 def restricted(answer: typing.Any, pattern: typing.Any) -> typing.Any:

@@ -15,6 +15,7 @@ import dns_responder
 import harness
 import level_3
 import level_5
+import level_6
 import make_sample
 import proxy
 import recorder as recorder_module
@@ -58,6 +59,8 @@ def fill(cluster, sink, site, receivers, level):
         half.close()
         if level >= 5:
             operate_at_level_5(cluster, site)
+        if level >= 6:
+            operate_at_level_6(cluster, site)
         return cluster.compare_replicas()
 
 
@@ -108,6 +111,13 @@ def operate_at_level_5(cluster, site):
     with level_5.surrounded(cluster, site) as world:
         level_5.fill_doubts(world)
         level_5.fill(world)
+
+
+def operate_at_level_6(cluster, site):
+    # A rule that redirects would refuse the provider's list of recipients.
+    policy = "".join(line for line in level_5.POLICY.splitlines(keepends=True) if "redirect_to" not in line)
+    with level_6.surrounded(cluster, site) as world:
+        level_6.fill(world, level_3.POLICY + policy)
 
 
 def one_dies_past_the_dot(maker):
