@@ -3,6 +3,7 @@
 Each node has a namespace with one IPv4 and one IPv6 source address. The receivers, DNS and Postfix are on the hub.
 """
 
+import collections
 import contextlib
 import ipaddress
 import json
@@ -60,7 +61,8 @@ def network() -> Iterator[netns.Links]:
         yield links
 
 
-def silent_connections() -> int:
-    """Attempts to connect to a silent address so far."""
+def silent_connections() -> collections.Counter[tuple[str, str]]:
+    """Attempts to connect to a silent address so far, by source and destination address."""
     table = json.loads(subprocess.check_output(["nft", "--json", "list", "table", "inet", "silent"]))
-    return sum(len(entry["set"].get("elem", ())) for entry in table["nftables"] if "set" in entry)
+    found = (one["concat"] for entry in table["nftables"] for one in entry.get("set", {}).get("elem", ()))
+    return collections.Counter((source, destination) for source, _, destination in found)

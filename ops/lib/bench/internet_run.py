@@ -111,7 +111,8 @@ class Run:
             transactional_waiting=[end - at for one, at in orders.items() if one not in servers.arrived],
             refusals=[(round(at - self._begin, 2), name, source, kind) for at, name, source, kind in servers.refusals],
             receivers={name: self._receiver(name) for name in internet_receivers.NAMES if name in servers.tallies},
-            bounced=sorted(bounced), silent_connections=internet_network.silent_connections(), hand_overs=hand_overs,
+            bounced=sorted(bounced), hand_overs=hand_overs,
+            silent_connections=internet_network.silent_connections().total(),
             cpu_seconds=sum(meter.seconds.values()), bench_cpu_seconds=time.process_time() - own_cpu,
             mailing_status=self._samples, overloaded_nodes=overloaded)
 

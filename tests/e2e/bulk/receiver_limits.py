@@ -114,10 +114,12 @@ def only_the_first_connections_wait_for_a_silent_address(world):
         world.expect_delivered(first)
     cases.wait_until(is_idle, cases.HANG_SECONDS, "idle connections are closed")
     waited = internet_network.silent_connections()
-    expect(waited >= len(SILENT), f"only {waited} connections tried the silent addresses")
+    expect_equal(len({address for _, address in waited}), len(SILENT), "the silent addresses that were tried")
     world.expect_delivered(world.submit(SILENT, 60, "later"))
-    expect_equal(internet_network.silent_connections() - waited, 0, "later connections to silent addresses")
-    return f"{waited} waited"
+    # Each node learns for itself, and one that led no group after an election meets the addresses only now.
+    later = internet_network.silent_connections() - waited
+    expect_equal({path: later[path] for path in later if path in waited}, {}, "later connections to silent addresses")
+    return f"{waited.total()} waited, and {later.total()} of a node that had not met the address"
 
 
 def main():
