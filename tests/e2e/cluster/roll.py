@@ -204,7 +204,7 @@ def change_build(world, number, build):
 def raise_the_level(world, level):
     clients = world.clients()
     clients.wait_for(20)
-    flags = ["--unreleased"] if level > max(release.level for release in released.RELEASES.values()) else []
+    flags = ["--unreleased"] if level > upgrades.RELEASED_LEVEL else []
     upgrades.raised_by(world.node(2), "--to", str(level), *flags)
     upgrades.wait_level(world.cluster, level)
     operate(world.node(1))

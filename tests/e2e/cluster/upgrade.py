@@ -13,8 +13,8 @@ import cluster as cluster_module
 import cluster_world
 import harness
 import sink as sink_module
-from upgrades import (LEVEL_3, LEVELS, OLD, PREVIOUS, READY_SECONDS, TODAY, hear_each_other, raise_level, raised_by,
-                      start_upgraded, wait_level, wait_whole)
+from upgrades import (LEVEL_3, LEVELS, OLD, PREVIOUS, READY_SECONDS, RELEASED_LEVEL, TODAY, hear_each_other,
+                      raise_level, raised_by, start_upgraded, wait_level, wait_whole)
 
 REFUSED_PEER = "node {} supports feature levels 1 to 1, and this cluster is at level 2"
 REFUSED_START = "this cluster is at feature level 2, and this build supports 1 to 1: install a build that supports it"
@@ -108,9 +108,10 @@ def the_level_is_raised_under_load(world):
     loads = cluster_world.Loads("raise", cluster.nodes)
     loads.wait_for(20)
     for node in cluster.nodes:
-        cases.wait_until(lambda node=node: cluster.status(node)["feature_level_possible"] == 5, 20,
+        cases.wait_until(lambda node=node: cluster.status(node)["feature_level_possible"] == RELEASED_LEVEL, 20,
                          lambda node=node: f"possible with all nodes new: {cluster.status(node)['nodes']}")
-    cases.expect("all nodes support 5: `holdfast cluster raise-level`" in world.node(3).cli("cluster", "status").stdout,
+    advice = f"all nodes support {RELEASED_LEVEL}: `holdfast cluster raise-level`"
+    cases.expect(advice in world.node(3).cli("cluster", "status").stdout,
                  "advice for people")
     answer = json.loads(raised_by(world.node(2), "--to", "2", "--output", "json").stdout)
     cases.expect_equal((answer["level"], answer["before"], answer["done"]), (2, 1, True), "level, before, done")
@@ -219,10 +220,11 @@ def only_the_unreleased_level_needs_a_flag(world):
     cases.wait_until(lambda: hear_each_other(world.cluster, 3, LEVELS[TODAY]), 20,
                      lambda: f"{world.cluster.status(asked)}")
     raised_by(asked)
-    wait_level(world.cluster, 5)
-    refuses(asked, "feature level 6 is not released yet")
-    raised_by(asked, "--unreleased")
-    wait_level(world.cluster, 6)
+    wait_level(world.cluster, RELEASED_LEVEL)
+    if LEVELS[TODAY] > RELEASED_LEVEL:
+        refuses(asked, f"feature level {LEVELS[TODAY]} is not released yet")
+        raised_by(asked, "--unreleased")
+        wait_level(world.cluster, LEVELS[TODAY])
     return f"equal replicas: {world.cluster.compare_replicas()}"
 
 
@@ -232,8 +234,8 @@ def raised_in_time(cluster, leave, come_back, refusals):
     `refusals`: what a raise says that came too late."""
     asked = cluster.nodes[0]
     for _ in range(TRIES):
-        cases.wait_until(lambda: cluster.status(asked)["feature_level_possible"] == 5, 20,
-                         lambda: f"all nodes speak 5: {cluster.status(asked)}")
+        cases.wait_until(lambda: cluster.status(asked)["feature_level_possible"] == RELEASED_LEVEL, 20,
+                         lambda: f"all nodes speak {RELEASED_LEVEL}: {cluster.status(asked)}")
         leave()
         run = raise_level(asked, "--to", "2")
         if run.returncode == 0:

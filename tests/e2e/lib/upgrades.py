@@ -3,6 +3,7 @@
 import cases
 import emails
 import harness
+import released
 
 OLD = "node/holdfastd_level1"  # It speaks level 1 alone.
 PREVIOUS = "node/holdfastd_level2"  # It speaks levels 1 and 2, like release 0.2.0.
@@ -11,6 +12,7 @@ LEVEL_4 = "node/holdfastd_level4"  # Levels 1 to 4, like release 0.4.0.
 LEVEL_5 = "node/holdfastd_level5"  # Levels 1 to 5, like release 0.5.0.
 TODAY = "node/holdfastd"
 LEVELS = {OLD: 1, PREVIOUS: 2, LEVEL_3: 3, LEVEL_4: 4, LEVEL_5: 5, TODAY: harness.NEWEST_LEVEL}
+RELEASED_LEVEL = max(release.level for release in released.RELEASES.values())  # A higher one needs --unreleased.
 READY_SECONDS = 60
 # The least that a node accepts, so that a history segment is sealed after 4 MiB.
 SMALL_HISTORY = "history { bytes_max: 67108864 }\n"

@@ -173,8 +173,7 @@ class World:
         return self.mail_flows()
 
     def raise_level(self):
-        is_released = harness.NEWEST_LEVEL in (release.level for release in released.RELEASES.values())
-        upgrades.raised_by(self.node, *(() if is_released else ("--unreleased",)))
+        upgrades.raised_by(self.node, *(["--unreleased"] if harness.NEWEST_LEVEL > upgrades.RELEASED_LEVEL else []))
         upgrades.wait_level(self.site.cluster, harness.NEWEST_LEVEL)
         return self.mail_flows()
 
