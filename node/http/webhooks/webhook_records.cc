@@ -118,7 +118,7 @@ NodeId WebhookNode(const NodeEnv& env, GroupId group, const command::WebhookCurs
 
 NodeId NextWebhookNode(const NodeEnv& env) {
   std::vector<NodeId> peers = env.peers.peers();
-  std::ranges::rotate(peers, std::ranges::upper_bound(peers, env.self));
+  std::rotate(peers.begin(), std::ranges::upper_bound(peers, env.self), peers.end());
   const auto next = std::ranges::find_if(peers, [&](NodeId one) { return IsReadyNode(env, one); });
   return next == peers.end() ? NodeId{} : *next;
 }
