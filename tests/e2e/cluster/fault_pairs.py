@@ -148,6 +148,15 @@ def expect_self_repair(site, nodes, spoiled):
         site.wait_redundant()
 
 
+def replace_lost_content(site, envelopes):
+    """The import skips a message that is still queued, also if the only remaining replica has it damaged."""
+    for node in (node for node in site.nodes if node.accepts()):
+        for envelope in envelopes:
+            if re.search(rf"event=body_lost .*queue_id={envelope.stem}", node.log_text()):
+                node.cli("queue", "remove", envelope.stem, "--purge", "--reason", "content lost", check=False)
+                node.cli("queue", "import", str(envelope), "--again", "--reason", "content lost")
+
+
 def import_missing(site, missing, exports):
     lost = sorted(missing - exports.keys())
     expect(not lost, f"{len(lost)} of {len(site.accepted)} accepted messages were erased: {' '.join(lost)}")
@@ -156,6 +165,7 @@ def import_missing(site, missing, exports):
         site.wait(lambda: any(node.cli("queue", "import", *files, "--reason", "test", check=False,
                                        timeout=chaos_machines.SECONDS).returncode == 0
                               for node in site.nodes if node.accepts()), "the import succeeds")
+    replace_lost_content(site, [exports[identity] for identity in missing])
     cases.expect_equal(sorted(drain(site, missing)), [], "imported mail that is not delivered")
 
 
