@@ -19,7 +19,8 @@ LEVEL = 3  # The first that has these features.
 SECONDS = 90
 PEOPLE = [f"reader{number}@people.test" for number in range(5000)]
 RATE = 'message_rate: "5/1s"'
-OLD_LINKS = 24  # Each step uses one on each node.
+# Each step uses one on each of three nodes: the start, five changes of a build, and each raise of the level.
+OLD_LINKS = 3 * (6 + harness.NEWEST_LEVEL - LEVEL)
 HOSTED = "customer.test"
 ALICE = f"alice@{HOSTED}"
 POLICY = f"""trusted_networks: "127.0.0.1" postmaster_address: "operator@people.test"
