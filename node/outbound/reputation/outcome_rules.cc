@@ -295,7 +295,11 @@ AttemptVerdict Decide(const AttemptFacts& facts) {
       verdict.report.outcomes[i].answer.MakeTemporary();
     }
   }
-  verdict.report.is_extra |= verdict.report.wait == kRetryAtOnce;
+  // Otherwise the short waits for one recipient would use up the retry schedule of the others.
+  const bool overrides_schedule =
+      verdict.report.wait > absl::ZeroDuration() &&
+      std::ranges::count(verdict.recipients, OutcomeRule::kTemporary, &RecipientRuling::rule) > 0;
+  verdict.report.is_extra |= overrides_schedule || verdict.report.wait == kRetryAtOnce;
   verdict.report.keeps_place &= verdict.report.wait == kRetryAtOnce;
   return verdict;
 }

@@ -36,6 +36,18 @@ TEST(OutcomeRulesTest, ARefusalIsNotFinalWhileAnotherHostMayAccept) {
   EXPECT_EQ(verdict.report.outcomes[1].outcome, smtp::OutcomeClass::kPermanent);
 }
 
+TEST(OutcomeRulesTest, TheWaitForOneRecipientCostsAnotherNoRetryStep) {
+  AttemptReport report;
+  report.outcomes = {{smtp::OutcomeClass::kTemporary, smtp::Phase::kRcpt, {}},
+                     {smtp::OutcomeClass::kPermanent, smtp::Phase::kRcpt, {}}};
+  AttemptFacts facts(report);
+  EXPECT_FALSE(Decide(facts).report.is_extra);
+  facts.recipients[1].is_unproven = true;
+  facts.unproven = UnprovenFacts{.wait = absl::Seconds(1)};
+  EXPECT_EQ(Decide(facts).report.wait, absl::Seconds(1));
+  EXPECT_TRUE(Decide(facts).report.is_extra);
+}
+
 TEST(OutcomeRulesTest, ASettingIsAtFaultOnlyIfItIsInUse) {
   for (const char* text :
        {"Transaction failed: Duplicate header 'DKIM-Signature'.",

@@ -329,6 +329,15 @@ bool PathEvidence::IsPremature(const AttemptTask& task, bool is_of_whole_hop) co
   const PathView view = ViewOf(task);
   if (view.kind < HopKind::kMx) return false;
   if (view.IsPaused()) return true;
+  // Mail that has moved is refused at a source without a series of its own, so any series counts.
+  const auto hop = hops_.find(view.hop);
+  const auto is_against_hop = [&](const auto& one) {
+    return AgainstHop(view, one.second).has_value();
+  };
+  if (is_of_whole_hop && hop != hops_.end() &&
+      view.policy->RouteFor(task.destination, task.mailer.sender).fallback != nullptr &&
+      std::ranges::any_of(hop->second.series, is_against_hop))
+    return true;
   const std::optional<SeriesSummary> sum = Suspicion(view);
   return sum && (!is_of_whole_hop || (sum->may_be_source() && !view.Others().empty()));
 }

@@ -90,7 +90,8 @@ class PathEvidence {
   // The series of the view's path, if it has reached the threshold and may yet lead to an action.
   std::optional<SeriesSummary> Suspicion(const PathView& view) const;
   // Whether another pause for this attempt would name the wrong cause: a narrow one while the whole
-  // path fails, or that of the whole next hop while only this source may.
+  // path fails, or that of the whole next hop while only this source may. For a route with a
+  // fallback, the series decides between the fallback and a pause.
   bool IsPremature(const AttemptTask& task, bool is_of_whole_hop) const;
   // The address from which this task is to be the witness's message; empty if it is not.
   std::string TakeWitness(const AttemptTask& task);
