@@ -5,7 +5,7 @@ PROGRAMS = [
     "//ops/cli:holdfast",
 ]
 
-def holdfast_e2e_test(name, quick = False, heavy = False, soak = False, sanitized = False, script = None, args = [], data = [], programs = PROGRAMS, timeout = "long"):
+def holdfast_e2e_test(name, quick = False, heavy = False, soak = False, sanitized = False, script = None, args = [], data = [], programs = PROGRAMS, timeout = "long", shard_count = None):
     """A Python script that reports its cases with ops/lib/results/cases.py. Six such tests run at a time.
 
     CI runs it if it is `quick` or `sanitized`, or if tests/gate.txt lists it. Many such tests need root, so
@@ -22,12 +22,14 @@ def holdfast_e2e_test(name, quick = False, heavy = False, soak = False, sanitize
       data: what it needs besides `programs`, the libraries and the Python files of its package.
       programs: the programs under test.
       timeout: Bazel's; "long" is 15 minutes.
+      shard_count: so many processes share the work. The script must divide it with cases.of_this_shard().
     """
     flags = {"quick": quick, "heavy": heavy, "soak": soak, "sanitized": sanitized}
     native.sh_test(
         name = name,
         size = "medium",
         timeout = timeout,
+        shard_count = shard_count,
         srcs = ["//ops/lib:run_python.sh"],
         args = [script or "%s/%s.py" % (native.package_name(), name[:-len("_test")])] + args,
         data = native.glob(["*.py"]) + programs + data + ["//tests/e2e/lib"],

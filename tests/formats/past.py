@@ -210,7 +210,7 @@ def main():
     only = parser.parse_args().only or ""
     sample.enter_network()
     counter = cases.Cases()
-    for name in (f"{release}-{nodes}" for release in released.RELEASES for nodes in sample.SIZES):
+    for name in cases.of_this_shard([f"{release}-{nodes}" for release in released.RELEASES for nodes in sample.SIZES]):
         if only not in name:
             continue
         with opened(name) as world:
@@ -218,13 +218,14 @@ def main():
                 counter.run(f"{name}: {case.__name__.replace('_', ' ')}", case, world)
             if counter.failed:
                 print(world.cluster.nodes[0].log_tail(), flush=True)
-    for suffix, level, module in separate_samples.ALL:
-        for name in (f"{name}-{suffix}" for name, release in released.RELEASES.items() if release.level >= level):
-            if only not in name:
-                continue
-            with module.opened(name, LATER_SECONDS) as world:
-                for case in module.CASES:
-                    counter.run(f"{name}: {case.__name__.replace('_', ' ')}", case, world)
+    separate = [(f"{name}-{suffix}", module) for suffix, level, module in separate_samples.ALL
+                for name, release in released.RELEASES.items() if release.level >= level]
+    for name, module in cases.of_this_shard(separate):
+        if only not in name:
+            continue
+        with module.opened(name, LATER_SECONDS) as world:
+            for case in module.CASES:
+                counter.run(f"{name}: {case.__name__.replace('_', ' ')}", case, world)
     return counter.finish()
 
 

@@ -80,6 +80,11 @@ class Cases:
         return 1 if self.failed or not (self.passed or self.skipped) else 0
 
 
+def of_this_shard(parts):
+    """The items of the list `parts` that this shard of a Bazel test has to run. Without shards, all of them."""
+    return parts[int(os.environ.get("TEST_SHARD_INDEX", 0))::int(os.environ.get("TEST_TOTAL_SHARDS", 1))]
+
+
 def from_arguments(about):
     """The Cases of a script whose only argument selects cases by a part of their names."""
     parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
