@@ -172,7 +172,7 @@ def any_node_may_be_asked_why() -> None:
     options = harness.NodeOptions(routes={"*": DEAD_END}, retry_waits=("1h",))
     with cluster_module.Cluster(3, options) as cluster:
         cluster.start()
-        wait_until(cluster.all_led, SECONDS, "each group has a leader")
+        cluster.settle()
         identity, _ = send(cluster.nodes[0], "why")
         group = next(entry["group"] for entry in cluster.nodes[0].cli_json("queue", "list")["messages"])
         leader = next(int(one["leader_node_id"]) for one in cluster.status()["groups"] if one["group"] == group)
