@@ -84,7 +84,7 @@ def run() -> int:
     signal.signal(signal.SIGTTIN, signal.SIG_IGN)
     print("Starting three nodes, and sending sample mail ...", flush=True)
     try:
-        with sample_cluster.running() as sample:
+        with sample_cluster.running(lambda step: print(f"  {step}", flush=True)) as sample:
             with contextlib.suppress(KeyboardInterrupt):
                 print(_instructions(sample), flush=True)
                 _supervise(sample, signals)

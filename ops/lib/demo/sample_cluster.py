@@ -17,7 +17,7 @@ import smtplib
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 import cases
 import cluster as cluster_module
@@ -121,14 +121,20 @@ class Sample:
             else:
                 self.send(sample_mail.weighted(chance, sample_mail.USERS), sample_mail.customer(chance), node=node)
 
-    def fill(self) -> None:
-        self._add_senders()
-        self._add_hosted_domains()
-        self._add_settings()
-        self._send_mailings()
-        self._send_problems()
+    def fill(self, announce: Callable[[str], None] = lambda _: None) -> None:
+        """`announce` gets the name of each step before it begins."""
+        for name, step in (("users and DKIM keys", self._add_senders), ("hosted domains", self._add_hosted_domains),
+                           ("limits, a webhook and suppressions", self._add_settings),
+                           ("mailings", self._send_mailings), ("mail that is deferred or bounces", self._send_problems),
+                           ("everyday mail", self._send_everyday_mail), ("a complaint", self._send_complaint)):
+            announce(name)
+            step()
+
+    def _send_everyday_mail(self) -> None:
         for _ in range(40):
             self.send_one()
+
+    def _send_complaint(self) -> None:
         newsletter = cases.wait_until(lambda: self.servers.last_newsletter, SECONDS, "a newsletter is delivered")
         with self._connect(self.nodes[0]) as client:
             client.sendmail("", [f"fbl@{RETURNS}"], sample_mail.complaint(newsletter))
@@ -240,9 +246,9 @@ class SampleCluster(Sample):
 
 
 @contextlib.contextmanager
-def running() -> Iterator[SampleCluster]:
+def running(announce: Callable[[str], None] = lambda _: None) -> Iterator[SampleCluster]:
     with contextlib.ExitStack() as stack:
         sample = SampleCluster(stack)
         sample.cluster.start()
-        sample.fill()
+        sample.fill(announce)
         yield sample

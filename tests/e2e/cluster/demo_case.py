@@ -35,6 +35,8 @@ def keep():
             return re.search(pattern, text())[1]
 
         try:
+            for step in range(1, 8):  # A hang names its step.
+                said(rf"((?:\n  .+){{{step}}})")
             said(r"(http://127.0.0.1:\d+/#/login/\S+)")
             socket = said(r"--socket (\S+)")
             os.kill(int(said(r"kill -9 (\d+)")), signal.SIGKILL)
