@@ -266,9 +266,12 @@ std::string AdminServices::OwnConsoleUrl() const {
   const std::string port = format(":{}", console.address.port);
   const bool has_same_port =
       authority.ends_with(port) || (port == ":443" && HostOfAuthority(authority) == authority);
-  const bool is_direct = has_same_port && HostOfAuthority(authority) != "localhost" &&
-                         !console.address.IsLoopback() && console.proxy_from.empty() &&
-                         console.forwarded_from.empty() && !console.sso;
+  // A tunnel or a container's published port, where the host name may not lead.
+  const std::optional<smtp::IpAddress> ip = smtp::IpAddress::Parse(HostOfAuthority(authority));
+  const bool is_local = HostOfAuthority(authority) == "localhost" || (ip && ip->IsLoopback());
+  const bool is_direct = has_same_port && !is_local && !console.address.IsLoopback() &&
+                         console.proxy_from.empty() && console.forwarded_from.empty() &&
+                         !console.sso;
   const bool is_shared = std::ranges::any_of(node_.room.beats().All(), [this](const auto& one) {
     return one.second.beat.ports().console_url() == console_url_;
   });
