@@ -43,7 +43,8 @@ TEST(OutcomeRulesTest, TheWaitForOneRecipientCostsAnotherNoRetryStep) {
   AttemptFacts facts(report);
   EXPECT_FALSE(Decide(facts).report.is_extra);
   facts.recipients[1].is_unproven = true;
-  facts.unproven = UnprovenFacts{.wait = absl::Seconds(1)};
+  facts.unproven = UnprovenFacts();
+  facts.unproven->wait = absl::Seconds(1);
   EXPECT_EQ(Decide(facts).report.wait, absl::Seconds(1));
   EXPECT_TRUE(Decide(facts).report.is_extra);
 }
