@@ -660,6 +660,10 @@ boost::asio::awaitable<absl::Status> AttemptConversation::BeforeFinalDot() {
   // Committed, committed but the lease is lost, or perhaps committed.
   report_.intent_made |= status.ok() || absl::IsAborted(status) || absl::IsDeadlineExceeded(status);
   if (status.ok() && aborted_) co_return absl::CancelledError(std::string(kAttemptsStopped));
+  if (!status.ok() && !aborted_) {
+    Log(LogLevel::kWarn, "final_dot_withheld",
+        {{"queue_id", task->queue_id}, {"reason", std::string(Message(status))}});
+  }
   if (!status.ok() || task->witness == nullptr) co_return status;
   const absl::Duration confirmed = runner_.clock_.SinceBoot();
   task->witness->BeforeDot();

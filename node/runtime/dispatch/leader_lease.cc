@@ -45,7 +45,8 @@ void LeaderLease::OnRead(const absl::StatusOr<raft::ReadPoint>& point) {
   if (!point.ok()) {
     status = absl::AbortedError(std::string(Message(point.status())));
   } else if (!Holds(point->asked_at)) {
-    status = absl::AbortedError("another node may lead the group by now");
+    status = absl::AbortedError(
+        "the quorum answered after the leader's lease had ended, so another node may lead by now");
   }
   for (const Done& done : answered) done(status);
   if (more) AskForAll();
