@@ -120,7 +120,7 @@ class Growth:
     def learns(self, node: int) -> bool:
         """In all groups."""
         self.voters()
-        return sum(bool(member.get("learner")) and int(member["entries_behind"]) < 100
+        return sum(member["learner"] and member["active"] and int(member["entries_behind"]) < 100
                    for member in self.memberships(node)) == ALL_GROUPS
 
     def memberships(self, node: int) -> list[dict]:
@@ -179,8 +179,14 @@ class Growth:
         self.a_new_machine_learns(2)
         wait_until(lambda: self.learns(2), SECONDS, lambda: f"node 2 has caught up: {self.status()['groups'][:2]}")
         wait_until(lambda: self.voters() == {1}, SECONDS, lambda: f"one votes: {self.status()['groups'][:2]}")
-        said = self.place.machine("relay1").run("holdfast cluster status").stdout
-        expect("single node" in said and "node 2 (relay2.example.com) is a learner" in said, said)
+
+        def status() -> str:
+            return self.place.machine("relay1").run("holdfast cluster status").stdout
+
+        # The host name comes with the node's first status heartbeat.
+        wait_until(lambda: "node 2 (relay2.example.com) is a learner" in status(), SECONDS, status)
+        said = status()
+        expect("single node" in said, said)
         again = self.say("relay2", 0)
         expect("set up node 3" in again and "inconclusive" not in again, again)
         return said.splitlines()[1]
