@@ -77,9 +77,14 @@ TEST(AddressListTest, KnowsWhatIsWellFormed) {
 
 // Quadratic time would exceed the test's timeout.
 TEST(AddressListTest, ReadsTheLongestFieldsInLinearTime) {
+#ifdef NDEBUG
+  constexpr size_t kBytes = 1U << 20;
+#else
+  constexpr size_t kBytes = 1U << 16;  // The optimized build checks the time.
+#endif
   for (const char* part : {"(", "a@[1", "a. ", "a b,", "a:", "<", "a <b> ", "\"\\"}) {
     std::string text;
-    while (text.size() < (1U << 20)) text += part;
+    while (text.size() < kBytes) text += part;
     text += " A <a@x>";
     EXPECT_FALSE(ReadAddressList(text, AddressRole::kSender).is_well_formed) << part;
     EXPECT_FALSE(FromAddresses("From:" + text).empty()) << part;

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdio>
+#include <cstring>
 #include <deque>
 
 #include "base/random.h"
@@ -36,9 +37,11 @@ class BytesWrittenTest : public testing::Test {
     entry.index = ++last_;
     entry.term = 1;
     entry.command = std::string(300, 'c');
-    std::string bytes;
-    const uint64_t size = random_.Between(4 << 10, 28 << 10);
-    while (bytes.size() < size) bytes.push_back(static_cast<char>(random_.Next()));
+    std::string bytes(8 * random_.Between(1 << 9, 7 << 9), '\0');
+    for (char *at = bytes.data(), *end = at + bytes.size(); at < end; at += 8) {
+      const uint64_t word = random_.Next();
+      std::memcpy(at, &word, 8);
+    }
     entry.bodies = {MakePayload(std::move(bytes))};
     write.entries.push_back(std::move(entry));
     EXPECT_TRUE(store_->Write({write}).ok());
