@@ -113,7 +113,7 @@ void ReceiverObserver::OnTransaction(uint32_t messages, smtp::TransactionResult*
     if (one.outcome == smtp::OutcomeClass::kDelivered) {
       feedback_.delivered = true;
       feedback_.messages = messages;
-      if (refusing_ != result->remote.endpoint) bypassed_ = refusing_;
+      working_ = result->remote.endpoint;
       continue;
     }
     smtp::RecipientOutcome heard = one;
@@ -123,6 +123,9 @@ void ReceiverObserver::OnTransaction(uint32_t messages, smtp::TransactionResult*
       heard = {refusal.outcome, one.phase, heard.answer, refusal.about, refusal.elsewhere};
     }
     std::optional<queue::Deferral> deferral = DeferralOf(heard, has_mailboxes_);
+    if (heard.answer.from_remote && heard.about == smtp::About::kRecipient &&
+        (!deferral || !deferral->ends_session))
+      working_ = result->remote.endpoint;
     if (!deferral) continue;
     deferral->messages_before = std::max(messages, 1u) - 1;
     if (!std::exchange(is_noted, true)) OnDeferral(result->remote.endpoint, *std::move(deferral));
@@ -130,11 +133,15 @@ void ReceiverObserver::OnTransaction(uint32_t messages, smtp::TransactionResult*
   }
 }
 
+std::optional<smtp::Endpoint> ReceiverObserver::bypassed() const {
+  return working_ && working_ != refusing_ ? refusing_ : std::nullopt;
+}
+
 queue::ReceiverFeedback ReceiverObserver::Feedback(
     const std::vector<smtp::RecipientOutcome>& outcomes) const {
   queue::ReceiverFeedback feedback = feedback_;
   // That host may never have worked.
-  if (bypassed_ && !task_.lease()->has_worked) feedback.deferral.reset();
+  if (bypassed() && !task_.lease()->has_worked) feedback.deferral.reset();
   if (!feedback.deferral) return feedback;
   if (feedback.delivered) {
     // The mail was accepted without any wait, so unknown words were not about rate.
@@ -144,9 +151,15 @@ queue::ReceiverFeedback ReceiverObserver::Feedback(
   }
   // Another host has answered for the mail, or the attempt was stopped.
   const auto is_deferral = [this](const smtp::RecipientOutcome& one) {
+    using Stage = queue::Deferral::Stage;
+    using Words = queue::Deferral::Words;
+    const queue::Deferral& noted = *feedback_.deferral;
     const std::optional<queue::Deferral> found = DeferralOf(one, has_mailboxes_);
-    return found && (found->stage == queue::Deferral::Stage::kGreeting ||
-                     feedback_.deferral->stage != queue::Deferral::Stage::kGreeting);
+    if (!found || found->stage == Stage::kGreeting) return found.has_value();
+    if (noted.stage == Stage::kGreeting) return false;
+    // A host that is out of service may send its 421 at any command.
+    const bool may_be_down = noted.ends_session && noted.words == Words::kUnknown;
+    return !may_be_down || found->ends_session || found->words == Words::kLimit;
   };
   if (std::ranges::none_of(outcomes, is_deferral)) feedback.deferral.reset();
   return feedback;

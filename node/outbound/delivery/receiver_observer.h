@@ -29,8 +29,9 @@ class ReceiverObserver {
   void OnLeftOpen() { feedback_.left_open = true; }
 
   bool stops() const { return stops_; }
-  // A host that refused the session or named a limit, if another one has then accepted the mail.
-  const std::optional<smtp::Endpoint>& bypassed() const { return bypassed_; }
+  // A host that refused the session or named a limit, if another one, earlier or later in the
+  // attempt, has accepted the mail or answered about a recipient.
+  std::optional<smtp::Endpoint> bypassed() const;
   // `outcomes`: those of the whole attempt.
   queue::ReceiverFeedback Feedback(const std::vector<smtp::RecipientOutcome>& outcomes) const;
 
@@ -42,7 +43,7 @@ class ReceiverObserver {
   const bool has_mailboxes_;
   queue::ReceiverFeedback feedback_;
   std::optional<smtp::Endpoint> refusing_;
-  std::optional<smtp::Endpoint> bypassed_;
+  std::optional<smtp::Endpoint> working_;
   bool stops_ = false;
 };
 
