@@ -359,9 +359,11 @@ std::string AttemptConversation::Demands() const {
 
 boost::asio::awaitable<void> AttemptConversation::TakeKept(const smtp::Route& route) {
   connection_ = connections_.Take(route, tls_, Identity(), Demands());
-  if (connection_ == nullptr || sts_enforcement_.Accepts(connection_->remote().host)) co_return;
-  const std::unique_ptr<smtp::Connection> of_others = std::move(connection_);
-  co_await of_others->Quit();
+  if (connection_ == nullptr) co_return;
+  // The receiver's limit may have been learned since the connection's last message.
+  if (!HasReachedMessageLimit() && sts_enforcement_.Accepts(connection_->remote().host)) co_return;
+  const std::unique_ptr<smtp::Connection> unusable = std::move(connection_);
+  co_await unusable->Quit();
 }
 
 boost::asio::awaitable<bool> AttemptConversation::FindConnection() {
@@ -601,9 +603,13 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
   RetireIfSpent();
 }
 
-void AttemptConversation::RetireIfSpent() {
+bool AttemptConversation::HasReachedMessageLimit() const {
   const queue::ReceiverLease* const lease = task_->lease();
-  if (lease != nullptr && connection_->messages() >= lease->messages_max) connection_->Retire();
+  return lease != nullptr && connection_->messages() >= lease->messages_max;
+}
+
+void AttemptConversation::RetireIfSpent() {
+  if (HasReachedMessageLimit()) connection_->Retire();
   // The receiver may have refused the session, and not the message.
   if (receiver_.stops() && connection_->messages() == 1) connection_->Retire();
   // Other mail need not go without what this session lacks, unless the host is like that.

@@ -69,6 +69,7 @@ class AttemptConversation final : public smtp::Fence {
   void OrderHosts();
   void OnNoSession(const smtp::NextHop& hop, const smtp::HopFailure& failure);
   bool WantsNextHost();
+  bool HasReachedMessageLimit() const;
   void RetireIfSpent();
   std::string SourceName() const { return task_->lease() ? task_->lease()->source : ""; }
   // For the log: where the recipients that are open go now, and why.

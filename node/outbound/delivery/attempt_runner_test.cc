@@ -180,6 +180,7 @@ class AttemptRunnerTest : public testing::Test {
     }
     task->slot.place = "one.test";
     task->slot.behind = behind_;
+    if (lease_) task->receiver = std::make_shared<ReceiverUse>(ReceiverUse{{}, lease_, false, {}});
     task->slot.enter = [this](const NextHopSite&, std::function<void(NextHopAnswer)> done) {
       done({entered_, true});
     };
@@ -210,6 +211,7 @@ class AttemptRunnerTest : public testing::Test {
   OwnHostRegistry own_hosts_;
   absl::Status entered_ = absl::OkStatus();
   bool behind_ = false;
+  std::optional<queue::ReceiverLease> lease_;
   std::shared_ptr<RecipientTokens> tokens_;
   std::unique_ptr<smtp::ScriptedRemote> remote_;
   std::unique_ptr<AttemptRunner> runner_;
@@ -226,6 +228,18 @@ TEST_F(AttemptRunnerTest, WhatWasSentIsToldThoughTheRestHasToWaitForAConnection)
   EXPECT_EQ(report.outcomes[1].outcome, OutcomeClass::kNotAttempted);
   EXPECT_TRUE(report.not_sent);  // So the other recipient keeps its due time.
   EXPECT_FALSE(report.waits_for_next_hop);
+}
+
+TEST_F(AttemptRunnerTest, ALearnedLimitOfMessagesAppliesToAKeptConnection) {
+  const Script bye = {"C: QUIT", "S: 221 bye"};
+  Serve({kHello + Takes("b@one.test") + bye, kHello + Takes("c@one.test") + bye});
+  lease_.emplace();
+  EXPECT_TRUE(Attempt({"b@one.test"}).feedback.left_open);
+  lease_->messages_max = 1;
+  const AttemptReport report = Attempt({"c@one.test"});
+  EXPECT_EQ(report.outcomes.at(0).outcome, OutcomeClass::kDelivered);
+  EXPECT_EQ(report.feedback.messages, 1u);
+  EXPECT_TRUE(RunUntil([this] { return remote_->finished() == 2; }));
 }
 
 TEST_F(AttemptRunnerTest, ARefusalIsNotFinalWhileOtherHostsCannotBeAsked) {

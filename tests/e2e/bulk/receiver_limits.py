@@ -4,6 +4,7 @@ The first of retry.waits is five minutes, and a case fails after a minute withou
 therefore not waited for its retry schedule. Each case has a receiver of its own.
 """
 
+import collections
 import sys
 
 import cases
@@ -96,12 +97,20 @@ def bulk_and_transactional_mail_pass_a_rate_limit(world):
 
 
 def a_limit_of_messages_per_connection_is_learned(world):
-    # Every open connection may be refused before the first refusal is known.
-    first = world.submit([BRIEF], 200)
-    world.expect_delivered(first, refusals_max=len(first) // BRIEF.messages.allowed)
-    # A sender that learns nothing is refused about 60 times more.
-    refusals_max = world.refusals(first) + 9
-    return world.expect_delivered(first | world.submit([BRIEF], 200, "later"), refusals_max)
+    def refusals_after(prefix):
+        mail = world.submit([BRIEF], 200, prefix)
+        # Every open connection may be refused before the first refusal is known.
+        world.expect_delivered(mail, world.refusals(mail) + len(mail) // BRIEF.messages.allowed)
+        cases.wait_until(world.nodes.queue_empty, cases.HANG_SECONDS, "all attempts have ended")
+        refusals = world.servers.refusals.copy()
+        return collections.Counter(source for _, name, source, _ in refusals if name == BRIEF.name)
+
+    # Each node learns for itself, from two refusals. One that led few groups at first may learn only later.
+    learned = {source: count for source, count in refusals_after("person").items() if count >= 2}
+    expect(learned, "a node has met the limit twice")
+    later = refusals_after("later")
+    expect_equal({source: later[source] for source in learned}, learned, "refusals of the nodes that had learned")
+    return f"refusals by address: {dict(later)}"
 
 
 def only_the_first_connections_wait_for_a_silent_address(world):
