@@ -38,7 +38,7 @@ class UnresponsiveHosts {
   static constexpr size_t kEntriesMax = 10'000;
 
   void OnTimeout(const std::string& source, const smtp::Endpoint& host, absl::Duration now);
-  // The host has deferred its greeting, and another one has then worked.
+  // The host has refused the session or named a limit, and another one has worked.
   void OnBusy(const std::string& source, const smtp::Endpoint& host, absl::Duration now);
   void OnSession(const std::string& source, const smtp::Endpoint& host, absl::Duration now);
   // Call after planning and after each failed host, always with the whole plan. Removes nothing.
