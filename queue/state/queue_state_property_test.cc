@@ -10,6 +10,7 @@
 #include "queue/state/invariants.h"
 #include "queue/state/queue_state.h"
 #include "queue/testing/test_queue.h"
+#include "tests/testing/sizes.h"
 
 namespace holdfast::queue {
 namespace {
@@ -185,16 +186,9 @@ class BodyAccount {
   std::set<BodyRef> alive_;
 };
 
-// A sanitized build is over twenty times slower, so only the optimised one runs all seeds.
-#ifdef NDEBUG
-constexpr bool kAllHistorySeeds = true;
-#else
-constexpr bool kAllHistorySeeds = false;
-#endif
-
 TEST(QueueStatePropertyTest, EqualHistoriesGiveEqualRowsAndInvariantsHold) {
   std::map<command::Command::KindCase, int> applied;
-  for (uint64_t seed = 1; seed <= (kAllHistorySeeds ? 80U : 8U); ++seed) {
+  for (uint64_t seed = 1; seed <= (kFullSize ? 80U : 8U); ++seed) {
     RandomCommands commands(seed);
     QueueState state;
     MemoryTables one;
@@ -218,7 +212,7 @@ TEST(QueueStatePropertyTest, EqualHistoriesGiveEqualRowsAndInvariantsHold) {
       ASSERT_EQ(one.rows(), two.rows()) << "seed " << seed << " index " << index;
     }
   }
-  if (!kAllHistorySeeds) return;
+  if (!kFullSize) return;
   // Of every kind some were not refused.
   EXPECT_EQ(applied.size(), 13u);
   for (const auto& [kind, count] : applied) {
@@ -230,7 +224,7 @@ TEST(QueueStatePropertyTest, EqualHistoriesGiveEqualRowsAndInvariantsHold) {
 // Ascending ids are read by one scan, and others one by one, as earlier releases read all.
 TEST(QueueStatePropertyTest, ARetryDoesTheSameInEitherOrder) {
   int retried = 0;
-  for (uint64_t seed = 1; seed <= (kAllHistorySeeds ? 80U : 8U); ++seed) {
+  for (uint64_t seed = 1; seed <= (kFullSize ? 80U : 8U); ++seed) {
     RandomCommands commands(seed);
     Random random(seed);
     testing::TestQueue scanned(false);

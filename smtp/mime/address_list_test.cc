@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "smtp/mime/from_addresses.h"
+#include "tests/testing/sizes.h"
 
 namespace holdfast::smtp {
 namespace {
@@ -77,11 +78,7 @@ TEST(AddressListTest, KnowsWhatIsWellFormed) {
 
 // Quadratic time would exceed the test's timeout.
 TEST(AddressListTest, ReadsTheLongestFieldsInLinearTime) {
-#ifdef NDEBUG
-  constexpr size_t kBytes = 1U << 20;
-#else
-  constexpr size_t kBytes = 1U << 16;  // The optimized build checks the time.
-#endif
+  constexpr size_t kBytes = kFullSize ? 1U << 20 : 1U << 16;
   for (const char* part : {"(", "a@[1", "a. ", "a b,", "a:", "<", "a <b> ", "\"\\"}) {
     std::string text;
     while (text.size() < kBytes) text += part;

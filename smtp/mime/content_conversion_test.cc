@@ -9,6 +9,7 @@
 
 #include "base/random.h"
 #include "smtp/mime/decoded_parts.h"
+#include "tests/testing/sizes.h"
 
 namespace holdfast::smtp {
 namespace {
@@ -232,7 +233,7 @@ TEST(ContentConversionTest, StructureBeyondTheLimitsIsAnObstacleNotAMistake) {
 
 // At most the current field is buffered, whatever the content.
 TEST(ContentConversionTest, HoldsLittleWhateverTheContent) {
-  constexpr size_t kBytes = 3 << 20;
+  constexpr size_t kBytes = kFullSize ? 3 << 20 : 1 << 19;
   std::string words, folded;
   while (words.size() < kBytes) words += "word \xC3\xA9 ";
   while (folded.size() < kBytes) folded += "\r\n \xC3\xA9t\xC3\xA9";
@@ -336,11 +337,7 @@ class Mail {
 };
 
 TEST(ContentConversionTest, WhoDecodesHasTheSameOctets) {
-#ifdef NDEBUG
-  constexpr int kSeeds = 1500;
-#else
-  constexpr int kSeeds = 150;  // All of them take minutes in a sanitized build.
-#endif
+  constexpr int kSeeds = kFullSize ? 1500 : 150;
   int converted = 0;
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
     const std::string content = Mail(seed).Make();

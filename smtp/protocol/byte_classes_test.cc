@@ -7,6 +7,7 @@
 
 #include "base/random.h"
 #include "smtp/protocol/data_framing.h"
+#include "tests/testing/sizes.h"
 
 namespace holdfast::smtp {
 namespace {
@@ -62,11 +63,7 @@ Framed FrameInPieces(std::string_view text, size_t piece_bytes, BareLineEnds bar
 // A single byte is never a whole line, so it takes the scalar path.
 TEST(ByteClassesTest, FramingOfLongPiecesEqualsFramingByteByByte) {
   const std::string odd[] = {"\r", "\n", ".", "\r\n.", "\n.", "\r\n\r\n", "\xE4", {'\0'}};
-#ifdef NDEBUG
-  constexpr uint64_t kSeeds = 1500;
-#else
-  constexpr uint64_t kSeeds = 150;  // All of them take a minute in a sanitized build.
-#endif
+  constexpr uint64_t kSeeds = kFullSize ? 1500 : 150;
   for (uint64_t seed = 0; seed < kSeeds; ++seed) {
     Random random(seed);
     std::string text;
