@@ -36,8 +36,12 @@ PRELUDE = """namespace testing {}
 namespace holdfast::testing { using namespace ::testing; }
 namespace holdfast::queue::testing { using namespace ::holdfast::testing; }
 """
-# Bounds the memory of one run.
-GROUP_SOURCES_MAX = 120
+# Larger groups take less time in all. A large one needs up to LARGE_GROUP_MIB of memory, a small one half of that.
+SMALL_GROUP_SOURCES = 120
+LARGE_GROUP_SOURCES = 300
+LARGE_GROUP_MIB = 4096
+# As for the compiler in .bazelrc.
+ALLOCATOR = {"LD_PRELOAD": "libjemalloc.so.2", "MALLOC_CONF": "thp:always"}
 
 
 @functools.cache
@@ -63,14 +67,14 @@ class Group:
     included: set[str] = dataclasses.field(default_factory=set)  # Names from their headers.
 
 
-def grouped(root: pathlib.Path, sources: list[str]) -> list[list[str]]:
+def grouped(root: pathlib.Path, sources: list[str], sources_max: int = SMALL_GROUP_SOURCES) -> list[list[str]]:
     """Few groups in which no file-local name appears to be declared twice."""
     groups: list[Group] = []
     for source in sources:
         included = {name for header in includes_of(root, source) for name in names_of(root, header)}
         local = names_of(root, source) - included
         for group in groups:
-            if len(group.sources) < GROUP_SOURCES_MAX and \
+            if len(group.sources) < sources_max and \
                     not (local & group.local or local & group.included or included & group.local):
                 break
         else:
@@ -89,8 +93,7 @@ def run_once(root: pathlib.Path, sources: list[str], young: set[str]) -> set[str
         unit.write_text(PRELUDE + "".join(f'#include "{source}"\n' for source in sources))
         flags = [*(root / "compile_flags.txt").read_text().split(), "-w", "-ferror-limit=0", "-fno-spell-checking"]
         run = subprocess.run(["clang-tidy", "--quiet", "--config-file=.clang-tidy", str(unit), "--", *flags], cwd=root,
-                             env={"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1", **os.environ},  # As in .bazelrc.
-                             check=False, capture_output=True, text=True)
+                             env={**ALLOCATOR, **os.environ}, check=False, capture_output=True, text=True)
     found = set()
     for path, line, text in DIAGNOSTIC.findall(run.stdout):
         path = os.path.relpath(root / path, root)
@@ -150,10 +153,13 @@ def check_all(young: set[str], prepared: bool) -> list[str]:
             notes[source].touch()
         return found
 
+    jobs = int(subprocess.check_output([ROOT / "ops/container/compile-jobs"], stderr=subprocess.DEVNULL,
+                                       env={**os.environ, "COMPILER_MIB": str(LARGE_GROUP_MIB)}))
+    sources_max = LARGE_GROUP_SOURCES if jobs > 1 else SMALL_GROUP_SOURCES
     # Tests have other headers than the rest.
     groups = [group for tests in (False, True)
-              for group in grouped(ROOT, [path for path in unread if is_test(path) == tests])]
-    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+              for group in grouped(ROOT, [path for path in unread if is_test(path) == tests], sources_max)]
+    with concurrent.futures.ThreadPoolExecutor(min(jobs, 2)) as pool:
         findings = set().union(*pool.map(check_group, sorted(groups, key=len, reverse=True)))
     for note in set(NOTES.iterdir()) - set(notes.values()):
         if note.stat().st_mtime < time.time() - NOTE_DAYS_MAX * 86400:
