@@ -77,6 +77,14 @@ class Run:
             total.passed, total.failed, total.failures = counted.passed, counted.failed, counted.failures
             total.cpu_seconds = usage.ru_utime + usage.ru_stime
 
+    @contextlib.contextmanager
+    def command_beside(self, name: str, *command: str) -> Iterator[None]:
+        """As command(), while the block runs."""
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            step = pool.submit(self.command, name, *command)
+            yield
+            step.result()
+
     def build(self, name: str, config: str, labels: list[str], *flags: str, background: bool = False) -> None:
         if not labels:
             return
@@ -155,18 +163,18 @@ def run_steps(run: Run, steps: tuple[Step, ...], repeat: int | None = None) -> N
 
 
 def check_sources(run: Run) -> None:
-    run.command("format, layers, sizes", sys.executable, "ops/lint/tidy.py")
-    run.command("declared dependencies", sys.executable, "ops/lint/layering.py")
-    # Also the targets that no test depends on, such as benchmarks.
-    run.build("analysis of all targets", "opt", ["//..."], "--nobuild", "--build_manual_tests")
+    with run.command_beside("format, layers, sizes", sys.executable, "ops/lint/tidy.py"):
+        run.command("declared dependencies", sys.executable, "ops/lint/layering.py")
+        # Also the targets that no test depends on, such as benchmarks.
+        run.build("analysis of all targets", "opt", ["//..."], "--nobuild", "--build_manual_tests")
 
 
 def run_checks(run: Run) -> str:
     """The quick checks that need more packages than the quick tests do. Returns what it left out."""
-    run.command("flake8, mypy", sys.executable, "ops/lint/linters.py", "--only=python")
-    run.command("Biome", "ops/dev", "console", "lint")
-    run.command("documentation site", "ops/dev", "docs")
-    run.command("options of the release build", sys.executable, "ops/lint/release_options.py")
+    with run.command_beside("flake8, mypy", sys.executable, "ops/lint/linters.py", "--only=python"):
+        run.command("Biome", "ops/dev", "console", "lint")
+        run.command("documentation site", "ops/dev", "docs")
+        run.command("options of the release build", sys.executable, "ops/lint/release_options.py")
     return "all tests."
 
 
@@ -208,7 +216,7 @@ def run_extended(run: Run, steps: tuple[Step, ...], oracle: str | None, omitted:
     finally:
         background.shutdown(wait=False, cancel_futures=True)
         run.interrupt()
-    return ((f"{omitted} process tests (`ops/dev test --all`), " if omitted else "")
+    return ((f"{omitted} process and mutation tests (`ops/dev test --all`), " if omitted else "")
             + ("" if oracle else "other projects' test data (--oracle DIR), ")
             + "long and randomized tests (`ops/dev soak`).")
 

@@ -71,9 +71,10 @@ def names_select_whole_components():
     raise cases.CaseFailed("a name that means no test was accepted")
 
 
-def the_gate_omits_only_unlisted_process_tests():
+def the_gate_omits_only_unlisted_and_tagged_tests():
     targets = [Target("//a:unit_test"), Target("//a:quick_test", frozenset({"e2e", "quick"})),
-               *(Target(label, frozenset({"e2e"})) for label in ("//a:listed_test", "//a:other_test"))]
+               *(Target(label, frozenset({"e2e"})) for label in ("//a:listed_test", "//a:other_test")),
+               Target("//a:mutation_test", frozenset({"not_in_ci"}))]
     expect_equal(test_tiers.gate(targets, "# a/other\n\na/listed  why\n"), targets[:3], "the gate")
     try:
         test_tiers.gate(targets, "a/renamed  why\n")
@@ -86,4 +87,4 @@ if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(case.__name__.replace("_", " "), case) for case in (
         a_target_without_cases_fails, a_crash_after_the_count_fails, skipped_cases_are_named, cpu_time_is_read,
         failures_are_repeated, every_target_runs_at_most_once_in_each_build, names_select_whole_components,
-        the_gate_omits_only_unlisted_process_tests)]))
+        the_gate_omits_only_unlisted_and_tagged_tests)]))

@@ -86,7 +86,7 @@ def select(targets: list[Target], names: list[str]) -> list[Target]:
 
 
 def gate(targets: list[Target], listing: str) -> list[Target]:
-    """`targets` without the process tests that CI leaves out. `listing` is the text of tests/gate.txt.
+    """`targets` without those tagged `not_in_ci` and unlisted process tests. `listing` is the text of tests/gate.txt.
 
     Raises LookupError for a line that does not mean exactly one test."""
     listed = set()
@@ -95,5 +95,5 @@ def gate(targets: list[Target], listing: str) -> list[Target]:
         if len(meant) != 1:
             raise LookupError(f"tests/gate.txt: '{name}' matches {len(meant)} tests instead of one")
         listed.add(meant[0])
-    return [target for target in targets if not target.has("e2e") or target.has("quick", "sanitized")
+    return [target for target in targets if not target.has("e2e", "not_in_ci") or target.has("quick", "sanitized")
             or target in listed]
