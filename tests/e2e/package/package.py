@@ -70,7 +70,7 @@ class Installed:
 
     def __init__(self, folder: pathlib.Path):
         self.folder = folder
-        os.environ["DEB_BUILD_OPTIONS"] = "noautodbgsym"
+        os.environ.update(DEB_BUILD_OPTIONS="noautodbgsym", DPKG_DEB_COMPRESSOR_LEVEL="0")
         os.environ["DPKG_DEB_COMPRESSOR_LEVEL"] = "1"
         paths = subprocess.check_output(
             [sys.executable, harness.ROOT / "ops/package/artifacts.py", "--programs", PROGRAMS, "--out", folder],
