@@ -1,6 +1,7 @@
 #include "node/outbound/feedback/feedback_recorder.h"
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -9,8 +10,10 @@
 #include "base/log.h"
 #include "node/outbound/feedback/report_feedback.h"
 #include "node/replication/groups/group_tables.h"
+#include "node/replication/groups/queue_readers.h"
 #include "proto/command.pb.h"
 #include "queue/state/feedback.h"
+#include "queue/state/mailing_status.h"
 #include "queue/state/mailings.h"
 
 namespace holdfast::node {
@@ -22,6 +25,25 @@ GroupId FeedbackGroup(const command::Feedback& feedback, uint32_t queue_groups) 
     return queue::HomeGroup(*mailing, queue_groups);
   }
   return GroupId{Crc32c(feedback.queue_id()) % queue_groups + 1};
+}
+
+// A campaign begins in the group of its first message, and reaches its home group a moment later.
+// Returns the command that takes it there, if this node's replica shows that it has not.
+std::optional<command::Command> CampaignForHomeGroup(const command::Feedback& feedback,
+                                                     const NodeEnv& env) {
+  const std::optional<queue::QueueId> id = queue::QueueId::Parse(feedback.mailing());
+  if (!id || !queue::IsCampaign(*id)) return std::nullopt;
+  const auto home = env.groups.Rows(queue::HomeGroup(*id, env.queue_groups));
+  if (home == nullptr || queue::ReadMailingState(GroupReader(*home), *id).ok()) return std::nullopt;
+  const auto status =
+      queue::ReadMailingStatus(QueueReaders(env.groups, env.queue_groups).all(), *id);
+  const absl::Time now = env.clock.Now();
+  // The home group may already have purged an old one.
+  if (!status.ok() ||
+      absl::FromUnixMicros(status->stats.active_us()) + queue::kMailingKeptFor / 2 < now) {
+    return std::nullopt;
+  }
+  return queue::CopyCommand(status->definition, status->state, now);
 }
 
 absl::Status FeedbackResult(const absl::Status& status) {
@@ -75,19 +97,27 @@ void FeedbackRecorder::RecordHere(command::Feedback feedback, const Done& done) 
   if (!feedback.address_hash().empty()) parts_.describe(feedback);
   feedback.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   if (!parts_.level.Has(Feature::kDoubtfulRefusals)) feedback.clear_doubtful();
+  std::optional<command::Command> campaign = CampaignForHomeGroup(feedback, parts_);
   command::Command command;
   *command.mutable_feedback() = feedback;
   const GroupId group = FeedbackGroup(feedback, parts_.queue_groups);
   Counter* const recorded = recorded_.at(feedback.kind());
-  parts_.groups.Propose(
-      group, std::move(command), {},
-      [feedback = std::move(feedback), recorded, done](const raft::ProposeResult& result) {
-        if (result.status.ok()) {
-          recorded->Increment();
-          if (!queue::IsOpenOrClick(feedback)) LogFeedback(feedback);
-        }
-        done(FeedbackResult(result.status));
-      });
+  raft::ProposeCallback finish = [feedback = std::move(feedback), recorded,
+                                  done](const raft::ProposeResult& result) {
+    if (result.status.ok()) {
+      recorded->Increment();
+      if (!queue::IsOpenOrClick(feedback)) LogFeedback(feedback);
+    }
+    done(FeedbackResult(result.status));
+  };
+  Groups& groups = parts_.groups;
+  if (!campaign) return groups.Propose(group, std::move(command), {}, std::move(finish));
+  groups.Propose(group, *std::move(campaign), {},
+                 [&groups, group, command, finish](const raft::ProposeResult& copied) {
+                   // A campaign that the group has refused must not hold up an opt-out.
+                   if (!copied.status.ok() && copied.index == 0) return finish(copied);
+                   groups.Propose(group, command, {}, finish);
+                 });
 }
 
 absl::Status FeedbackRecorder::RecordAndWait(command::Feedback feedback, absl::Time deadline) {

@@ -218,6 +218,20 @@ def copies_redirects_and_finished_messages_are_not_tracked(world):
             expect(b"/track/" not in record.content.replace(b"=\r\n", b""), f"tracking in the mail of {address}")
 
 
+def a_campaign_counts_from_its_first_message(world):
+    """Link scanners follow a link at once, when only the group of that message may know the campaign."""
+    names = [f"scanned{number}" for number in range(12)]
+    for name in names:
+        address = f"{name}@people.test"
+        send_message(world, to=address, campaign=name, **TRACKED)
+        wait_until(lambda to=address: any(to in one.recipients for one in world.sink.records()), SECONDS, "mail", 0.005)
+        fetch(world, paths_of(world, address)[1])
+    wait_counted(world)
+    listed = world.node.cli_json("mailing", "list")["mailings"]
+    clicks = {one["name"]: counts(world, {"mailing": one})[1] for one in listed if one["name"] in names}
+    expect_equal(clicks, dict.fromkeys(names, 1), "clicks")
+
+
 def events_go_only_to_those_who_name_them(world):
     with reports_world.Receiver() as application:
         for name, *flags in (["old"], ["new", "--types", "opened,clicked"],
@@ -289,7 +303,8 @@ def main():
     counter = cases.from_arguments(__doc__)
     with tracking_world() as world:
         for case in (only_the_first_request_with_a_valid_token_counts, unsubscribe_links_marked_links_and_text_stay,
-                     copies_redirects_and_finished_messages_are_not_tracked, events_go_only_to_those_who_name_them,
+                     copies_redirects_and_finished_messages_are_not_tracked, a_campaign_counts_from_its_first_message,
+                     events_go_only_to_those_who_name_them,
                      the_console_shows_the_counters_and_leads_to_the_recipients, the_operator_can_withdraw_it):
             counter.run(case.__name__.replace("_", " "), case, world)
     for case in (counters_equal_what_the_browser_did_through_a_crash, links_work_without_a_quorum_and_after_a_restore):
