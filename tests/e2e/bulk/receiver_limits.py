@@ -5,6 +5,7 @@ therefore not waited for its retry schedule. Each case has a receiver of its own
 """
 
 import collections
+import re
 import sys
 
 import cases
@@ -59,6 +60,15 @@ class World:
     def refusals(self, mail):
         names = {receiver.name for receiver in mail.values()}
         return sum(name in names for _, name, _, _ in self.servers.refusals.copy())
+
+    def timeouts(self):
+        """Connections of attempts that were not answered, by node, source address and remote address."""
+        found = collections.Counter()
+        for number, log in enumerate(self.nodes.logs(), 1):
+            sources = dict(re.findall(r"event=attempt .* queue_id=(\w+) .* local=(\S+)", log))
+            for queue_id, address in re.findall(r"event=next_host .* queue_id=(\w+) .*connect to \[?(\S+?)]?:25:", log):
+                found[number, sources[queue_id], address] += 1
+        return found
 
     def expect_delivered(self, mail, refusals_max=0):
         def account():
@@ -122,13 +132,16 @@ def only_the_first_connections_wait_for_a_silent_address(world):
     with Load([(node.options.address, node.smtp_port) for node in world.nodes.nodes], first, SUBMIT_RATE, "bulk"):
         world.expect_delivered(first)
     cases.wait_until(is_idle, cases.HANG_SECONDS, "idle connections are closed")
-    waited = internet_network.silent_connections()
-    expect_equal(len({address for _, address in waited}), len(SILENT), "the silent addresses that were tried")
+    tried = {address for _, address in internet_network.silent_connections()}
+    expect_equal(len(tried), len(SILENT), "the silent addresses that were tried")
+    waited = world.timeouts()
+    expect_equal({address for *_, address in waited}, tried, "the addresses in the logs")
     world.expect_delivered(world.submit(SILENT, 60, "later"))
-    # Each node learns for itself, and one that led no group after an election meets the addresses only now.
-    later = internet_network.silent_connections() - waited
+    cases.wait_until(world.nodes.queue_empty, cases.HANG_SECONDS, "all attempts have ended")
+    # A node learns for each source address apart, and may use that of another node only now.
+    later = world.timeouts() - waited
     expect_equal({path: later[path] for path in later if path in waited}, {}, "later connections to silent addresses")
-    return f"{waited.total()} waited, and {later.total()} of a node that had not met the address"
+    return f"{waited.total()} waited, and {later.total()} on a new path"
 
 
 def main():
