@@ -16,8 +16,6 @@ import traceback
 STILL_SECONDS = 60.0
 # A wait that takes longer has hung, however busy the machine is.
 HANG_SECONDS = 120.0
-# A condition that starts the CLI would keep a core busy. So a wait pauses for as long as its condition took, up to this.
-PAUSE_SECONDS_MAX = 0.3
 
 
 class CaseFailed(Exception):
@@ -108,20 +106,19 @@ def main(about, all_cases):
 def wait_until(condition, seconds, what, poll=0.05):
     """Waits until condition() is true and returns its value. This detects a hang, and says nothing about speed:
     CaseFailed after HANG_SECONDS, or after `seconds` for work that takes longer."""
-    return expect_within(condition, max(seconds, HANG_SECONDS), what, poll, PAUSE_SECONDS_MAX)
+    return expect_within(condition, max(seconds, HANG_SECONDS), what, poll)
 
 
-def expect_within(condition, seconds, what, poll=0.05, pause_max=0.0):
+def expect_within(condition, seconds, what, poll=0.05):
     """As wait_until(), for a deadline that is part of the check: CaseFailed after `seconds`."""
     deadline = time.monotonic() + seconds
     while True:
-        began = time.monotonic()
         value = condition()
         if value:
             return value
         if time.monotonic() > deadline:
             raise CaseFailed(f"not within {seconds} s: {what() if callable(what) else what}")
-        time.sleep(max(poll, min(time.monotonic() - began, pause_max)))
+        time.sleep(poll)
 
 
 def is_listening(path):
