@@ -90,6 +90,7 @@ absl::Status Node::Impl::Bind() {
     limits.message_bytes_max = policy->settings().limits.message_bytes_max;
     limits.recipients_max = policy->settings().limits.recipients_max;
   };
+  options.is_ready = [this] { return state_.health.MayAccept().ok(); };
   node_.listener = std::make_unique<smtp::Listener>(node_.io.executors(), services,
                                                     node_.certificates.tls(), std::move(options));
   node_.shutdown.Add(StopPhase::kClients, [this] { StopListener(); });

@@ -367,7 +367,8 @@ std::optional<Reply> Listener::Impl::Admit(const std::string& key) {
     return Reply(421, {4, 3, 2}, reason, format("{} {}; try again later", options_.hostname, why));
   };
   if (stopping_ || paused_) return refuse("Service is shutting down", RefusalReason::kNotReady);
-  if (!turned_away_why_.empty()) return refuse(turned_away_why_, RefusalReason::kNotReady);
+  if (!turned_away_why_.empty() && !(options_.is_ready && options_.is_ready()))
+    return refuse(turned_away_why_, RefusalReason::kNotReady);
   if (admitted_ >= options_.sessions_max) return refuse("Too many connections");
   const auto found = by_client_.find(key);
   if (found != by_client_.end() && found->second >= options_.sessions_per_client_max) {

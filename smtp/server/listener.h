@@ -57,6 +57,9 @@ struct ListenerOptions {
   // Called for each new session with a copy of `limits`, on any of the executors: for what policy
   // may change while the listener runs. May be empty.
   std::function<void(SessionLimits&)> adjust;
+  // Overrides SetTurnedAway() while it returns true, so that a server which reports that it is
+  // ready never greets with an outdated reason. Called on any of the executors. May be empty.
+  std::function<bool()> is_ready;
 };
 
 class Listener {

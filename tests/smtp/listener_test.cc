@@ -7,9 +7,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <future>
+#include <memory>
 #include <string>
 #include <thread>
 
@@ -168,6 +170,16 @@ TEST_F(ListenerTest, WhoComesWhileOthersAreTurnedAwayHearsWhyAndWhoIsThereStays)
   listener_->SetTurnedAway("");
   Client after(port);
   EXPECT_EQ(after.Line(), "220 relay.test ESMTP Holdfast");
+}
+
+TEST_F(ListenerTest, ReadyServerTurnsNobodyAway) {
+  const auto ready = std::make_shared<std::atomic<bool>>(false);
+  options_.is_ready = [ready] { return ready->load(); };
+  const uint16_t port = Start();
+  listener_->SetTurnedAway("Not ready");
+  EXPECT_EQ(Client(port).Line(), "421 4.3.2 relay.test Not ready; try again later");
+  ready->store(true);
+  EXPECT_EQ(Client(port).Line(), "220 relay.test ESMTP Holdfast");
 }
 
 TEST_F(ListenerTest, LoadBalancerNamesTheClient) {

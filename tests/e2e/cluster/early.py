@@ -47,8 +47,8 @@ def one_of_three_waits_for_the_others(cluster: cluster_module.Cluster) -> None:
     for node in others:
         node.spawn()
     for node in cluster.nodes:
-        wait_until(node.ready, SECONDS, node.log_tail)
-        wait_until(lambda node=node: greeting(node).startswith("220 "), SECONDS, node.log_tail)
+        wait_until(node.ready, SECONDS, node.log_tail, poll=0.001)
+        expect_equal(greeting(node)[:4], "220 ", "the greeting as soon as /readyz is 200")
 
 
 def one_that_joins_waits_to_be_let_in(cluster: cluster_module.Cluster) -> None:
