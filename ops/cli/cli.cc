@@ -4,8 +4,10 @@
 #include <algorithm>
 #include <memory>
 #include <new>
+#include <optional>
 #include <sstream>
 
+#include "base/check.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/common/version.h"
@@ -105,28 +107,66 @@ bool AreUtf8(const std::vector<std::string>& arguments, std::ostream& err) {
   return true;
 }
 
-void AddVerbs(CLI::App& app, Session& session) {
-  const auto add = [&](const char* task, std::initializer_list<void (*)(CLI::App&, Session&)> all) {
-    const size_t before = app.get_subcommands({}).size();
-    for (const auto add_commands : all) add_commands(app, session);
-    const std::vector<CLI::App*> commands = app.get_subcommands({});
-    for (size_t i = before; i < commands.size(); ++i) {
-      commands[i]->group(format("Commands for {}", task));
+// A function that defines commands, and their names.
+struct Definition {
+  void (*add)(CLI::App&, Session&);
+  std::vector<std::string_view> names;
+};
+
+// Defines all commands, or those that a word of `only_for` names.
+void AddVerbs(CLI::App& app, Session& session, const std::vector<std::string>* only_for) {
+  const auto add = [&](const char* task, std::initializer_list<Definition> all) {
+    for (const auto& [add_commands, names] : all) {
+      if (only_for != nullptr && std::ranges::find_first_of(*only_for, names) == only_for->end())
+        continue;
+      const size_t before = app.get_subcommands({}).size();
+      add_commands(app, session);
+      HOLDFAST_CHECK(app.get_subcommands({}).size() == before + names.size()) << names.front();
+      for (const std::string_view name : names)
+        app.get_subcommand(std::string(name))->group(format("Commands for {}", task));
     }
   };
-  add("installation", {AddSetup, AddImport, AddEnroll});
-  add("monitoring", {AddConsole, AddOverview, AddTop, AddStats, AddStatus, AddEvents, AddAudit});
-  add("troubleshooting", {AddDoctor, AddTrace, AddExplain, AddRoute, AddDebug});
-  add("the queue and delivery", {AddQueue, AddDestination, AddPool, AddAutomaticActions});
-  add("policy and senders", {AddPolicy, AddUser, AddAuth, AddSecret, AddDkim, AddDomain});
-  add("a backup MX", {AddHosted, AddRecipients, AddKept});
-  add("bulk mail", {AddMailing, AddSuppression, AddWebhook});
-  add("the cluster", {AddClusterApply, AddClusterExport, AddCluster, AddNode, AddCert, AddAdmin,
-                      AddTls, AddAcme, AddBackup});
-  add("this program", {AddContext, AddVersion, AddHelp});
+  add("installation", {{AddSetup, {"setup"}}, {AddImport, {"import"}}, {AddEnroll, {"enroll"}}});
+  add("monitoring", {{AddConsole, {"console"}},
+                     {AddOverview, {"overview"}},
+                     {AddTop, {"top"}},
+                     {AddStats, {"stats"}},
+                     {AddStatus, {"status"}},
+                     {AddEvents, {"events"}},
+                     {AddAudit, {"audit"}}});
+  add("troubleshooting", {{AddDoctor, {"doctor"}},
+                          {AddTrace, {"trace"}},
+                          {AddExplain, {"explain"}},
+                          {AddRoute, {"route"}},
+                          {AddDebug, {"debug"}}});
+  add("the queue and delivery", {{AddQueue, {"queue"}},
+                                 {AddDestination, {"destination"}},
+                                 {AddPool, {"pool"}},
+                                 {AddAutomaticActions, {"action"}}});
+  add("policy and senders", {{AddPolicy, {"policy"}},
+                             {AddUser, {"user"}},
+                             {AddAuth, {"auth"}},
+                             {AddSecret, {"secret"}},
+                             {AddDkim, {"dkim"}},
+                             {AddDomain, {"domain"}}});
+  add("a backup MX",
+      {{AddHosted, {"hosted"}}, {AddRecipients, {"recipients"}}, {AddKept, {"redeliver", "kept"}}});
+  add("bulk mail",
+      {{AddMailing, {"mailing"}}, {AddSuppression, {"suppression"}}, {AddWebhook, {"webhook"}}});
+  add("the cluster", {{AddClusterApply, {"apply"}},
+                      {AddClusterExport, {"export"}},
+                      {AddCluster, {"cluster"}},
+                      {AddNode, {"node"}},
+                      {AddCert, {"cert"}},
+                      {AddAdmin, {"admin"}},
+                      {AddTls, {"tls"}},
+                      {AddAcme, {"acme"}},
+                      {AddBackup, {"backup", "restore"}}});
+  add("this program", {{AddContext, {"context"}}, {AddVersion, {"version"}}, {AddHelp, {"help"}}});
 }
 
-void DefineCommands(CLI::App& app, Session& session) {
+void DefineCommands(CLI::App& app, Session& session,
+                    const std::vector<std::string>* only_for = nullptr) {
   app.name("holdfast")->description("holdfast: administer a Holdfast node or cluster");
   UsePlainHelp(app);
   // So that the options above are understood behind a verb too.
@@ -146,24 +186,17 @@ void DefineCommands(CLI::App& app, Session& session) {
       "4 a difference, with `apply --dry-run` and `policy diff --exit-code`.");
   app.set_version_flag("--version", node::kVersion);
   AddGlobalOptions(app, session.options());
-  AddVerbs(app, session);
+  AddVerbs(app, session, only_for);
   ApplyVocabulary(app);
 }
 
-}  // namespace
-
-void InspectCommands(const std::function<void(CLI::App&)>& inspect) {
-  std::stringstream unused;
-  Session session({unused, unused, unused});
-  CLI::App app;
-  DefineCommands(app, session);
-  inspect(app);
-}
-
-int RunCli(const std::vector<std::string>& arguments, const Streams& streams) {
+// With `named_only`, defines only the commands that `arguments` name. If these then do not parse,
+// it prints nothing and returns no exit code.
+std::optional<int> ParseAndRun(const std::vector<std::string>& arguments, const Streams& streams,
+                               bool named_only) {
   Session session(streams);
   CLI::App app;
-  DefineCommands(app, session);
+  DefineCommands(app, session, named_only ? &arguments : nullptr);
   if (arguments.empty()) {
     PrintDailyCommands(app, streams.err);
     return kUsage;
@@ -171,13 +204,16 @@ int RunCli(const std::vector<std::string>& arguments, const Streams& streams) {
   // Whoever reads a file or a pipe wants all of a text.
   CutCells(session.to_terminal());
   if (!AreUtf8(arguments, streams.err)) return kUsage;
+  bool parsed = false;
   try {
     // CLI11 takes them from the end.
     std::vector<std::string> reversed(arguments.rbegin(), arguments.rend());
     app.parse(std::move(reversed));
+    parsed = true;
     // May find more that is wrong with the arguments.
     return session.Run(app.count("--socket") + app.count("--context") > 0);
   } catch (const CLI::ParseError& error) {
+    if (named_only && !parsed) return std::nullopt;
     // CLI11 only says that something is missing or surplus, also when it is misspelt.
     const bool may_be_misspelt = error.get_name() == "RequiredError" ||
                                  (error.get_exit_code() != 0 && app.remaining_size(true) > 0);
@@ -191,6 +227,25 @@ int RunCli(const std::vector<std::string>& arguments, const Streams& streams) {
     session.Fail("out of memory; split the input, or use a machine with more memory");
     return kFailed;
   }
+}
+
+}  // namespace
+
+void InspectCommands(const std::function<void(CLI::App&)>& inspect) {
+  std::stringstream unused;
+  Session session({unused, unused, unused});
+  CLI::App app;
+  DefineCommands(app, session);
+  inspect(app);
+}
+
+int RunCli(const std::vector<std::string>& arguments, const Streams& streams) {
+  // Defining all commands would take a quarter of a short command's time. Help and suggestions
+  // need them all.
+  if (!arguments.empty() && std::ranges::count(arguments, "help") == 0) {
+    if (const std::optional<int> code = ParseAndRun(arguments, streams, true)) return *code;
+  }
+  return ParseAndRun(arguments, streams, false).value_or(kUsage);
 }
 
 }  // namespace holdfast::cli

@@ -545,7 +545,6 @@ void AddCopyOptions(CLI::App* verb, const SharedSelection& selection, const char
 }
 
 void AddKept(CLI::App& app, Session& session) {
-  AddQueueExport(*app.get_subcommand("queue"), session);
   AddRedeliver(app, session);
   CLI::App* const kept = app.add_subcommand(
       "kept", "List and erase kept copies of delivered, failed and removed mail");

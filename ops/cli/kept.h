@@ -10,7 +10,7 @@
 
 namespace holdfast::cli {
 
-// Adds all three. `app` must have the command `queue` already.
+// Adds `redeliver` and `kept`.
 void AddKept(CLI::App& app, Session& session);
 void AddQueueExport(CLI::App& queue, Session& session);
 

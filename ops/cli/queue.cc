@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/confirmation.h"
+#include "ops/cli/kept.h"
 #include "ops/cli/mailing.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
@@ -520,6 +521,7 @@ void AddQueue(CLI::App& app, Session& session) {
   AddCat(*queue, session);
   AddQueueImport(*queue, session);
   for (const Action& action : kActions) AddAction(queue, action, session);
+  AddQueueExport(*queue, session);
 }
 
 }  // namespace holdfast::cli
