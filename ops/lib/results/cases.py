@@ -63,6 +63,17 @@ class Cases:
             return self.skip(name, "it is long, and runs only by hand and in `ops/dev soak`")
         return self.run(name, function, *arguments)
 
+    def run_if(self, in_gate, name, function, *arguments):
+        """As run(), but CI's extended tier runs the case only if `in_gate`."""
+        return None if self.gate_omits(in_gate, name) else self.run(name, function, *arguments)
+
+    def gate_omits(self, in_gate, name):
+        """Whether CI's extended tier is running and `in_gate` is false. If so, `name` is reported as skipped."""
+        omits = not in_gate and bool(os.environ.get("HOLDFAST_GATE"))
+        if omits:
+            self.skip(name, "`ops/dev test --all` runs it")
+        return omits
+
     def skip(self, name, why):
         """Reports a case that does not run here. It counts neither as passed nor as failed."""
         if not self._only or self._only in name:

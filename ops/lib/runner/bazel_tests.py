@@ -77,7 +77,7 @@ class Bazel:
 
     def test(self, labels: list[str], *flags: str) -> Iterator[Result]:
         """One result for each shard of each target. A target that did not run has failed."""
-        flags += ("--noshow_progress", "--test_summary=none", "--test_env=HOLDFAST_ORACLE")
+        flags += ("--noshow_progress", "--test_summary=none", "--test_env=HOLDFAST_ORACLE", "--test_env=HOLDFAST_GATE")
         if os.environ.get("CI"):
             # The commit is for replaying a seed. Elsewhere it would make the cache useless.
             flags += ("--nocache_test_results", "--test_env=HOLDFAST_COMMIT")

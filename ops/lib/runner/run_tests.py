@@ -231,7 +231,7 @@ def make_parser() -> argparse.ArgumentParser:
     tiers.add_argument("--checks", dest="tier", action="store_const", const="checks",
                        help="flake8, mypy, Biome and the documentation site")
     tiers.add_argument("--all", dest="tier", action="store_const", const="all",
-                       help="the three tiers of CI, and the other process tests")
+                       help="the three tiers of CI, the other process tests and cases, and the mutation tests")
     parser.add_argument("--repeat", type=int, metavar="N", help="run the named tests N times, beside a CPU load")
     parser.add_argument("--oracle", metavar="DIR", help="directory of other projects' test data: see CONTRIBUTING.md")
     return parser
@@ -254,6 +254,7 @@ def main() -> int:
         targets = selected = test_tiers.select(list_targets(), options.names)
         if options.tier == "extended" and not options.names:
             targets = test_tiers.gate(selected, (ROOT / "tests/gate.txt").read_text())
+            os.environ["HOLDFAST_GATE"] = "1"
     except LookupError as error:
         parser.error(str(error))
     quick = options.tier == "quick"

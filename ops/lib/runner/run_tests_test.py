@@ -1,7 +1,11 @@
 """The runner counts what really ran, and its tiers leave no test out."""
 
+import contextlib
+import io
 import itertools
+import os
 import sys
+from unittest import mock
 
 import cases
 import test_tiers
@@ -83,8 +87,18 @@ def the_gate_omits_only_unlisted_and_tagged_tests():
     raise cases.CaseFailed("a line that means no test was accepted")
 
 
+def only_the_gate_omits_cases():
+    for gate, want in (("", (2, 0, [])), ("1", (1, 0, ["b: `ops/dev test --all` runs it"]))):
+        counter = cases.Cases()
+        with mock.patch.dict(os.environ, HOLDFAST_GATE=gate), contextlib.redirect_stdout(io.StringIO()) as log:
+            counter.run_if(True, "a", lambda: None)
+            counter.run_if(False, "b", lambda: None)
+            counter.finish()
+        expect_equal(counts(True, log.getvalue(), INVENTED), want, f"with HOLDFAST_GATE={gate}")
+
+
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(case.__name__.replace("_", " "), case) for case in (
         a_target_without_cases_fails, a_crash_after_the_count_fails, skipped_cases_are_named, cpu_time_is_read,
         failures_are_repeated, every_target_runs_at_most_once_in_each_build, names_select_whole_components,
-        the_gate_omits_only_unlisted_and_tagged_tests)]))
+        the_gate_omits_only_unlisted_and_tagged_tests, only_the_gate_omits_cases)]))

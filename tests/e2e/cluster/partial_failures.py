@@ -323,12 +323,14 @@ def main():
     arguments = parser.parse_args()
     netns.require()
     counter = cases.Cases(arguments.only)
+    in_gate = (a_node_without_port_25_hands_over, a_node_without_a_resolver_hands_over, all_accept_with_one_link_cut)
     with netns.Links() as links:
         for case in (a_receiver_that_is_down_for_all_moves_nothing, a_node_without_port_25_hands_over,
                      a_node_without_a_resolver_hands_over, a_node_without_the_secrets_key_hands_over,
                      all_accept_with_one_link_cut, all_accept_while_one_node_cannot_connect_to_another,
                      mail_is_accepted_while_all_groups_move):
-            counter.run(case.__name__.replace("_", " "), on_own_cluster, case, links, arguments.drop)
+            counter.run_if(case in in_gate, case.__name__.replace("_", " "), on_own_cluster, case, links,
+                           arguments.drop)
     return counter.finish()
 
 

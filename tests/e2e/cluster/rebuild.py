@@ -157,6 +157,9 @@ def main():
     for story in ((a_young_store_without_its_log, an_old_image), (a_wiped_disk, the_old_disk_returns_on_the_same_day),
                   (the_scrub_finds_a_damaged_table,), (a_clone_with_an_empty_disk_evicts_nobody,),
                   (two_wiped_nodes_change_nothing,)):
+        in_gate = story[0] in (a_wiped_disk, the_scrub_finds_a_damaged_table, two_wiped_nodes_change_nothing)
+        if counter.gate_omits(in_gate, ", ".join(case.__name__.replace("_", " ") for case in story)):
+            continue
         with cluster_world.started(counter, environment={"HOLDFAST_SUPERVISED": "1"}) as world:
             world.cluster.settle()
             for case in story:

@@ -168,8 +168,9 @@ def main():
     pairs = itertools.product(OPERATIONS, errors) if options.all else zip(OPERATIONS, itertools.cycle(errors))
     with netns.Links() as links:
         for operation, error in pairs:
-            counter.run(f"{operation.name} fails with {errno.errorcode[error]}", on_a_new_site, links,
-                        an_operation_fails, operation, error)
+            counter.run_if(operation in (Operation.CHANGE, Operation.ALL),
+                           f"{operation.name} fails with {errno.errorcode[error]}", on_a_new_site, links,
+                           an_operation_fails, operation, error)
         for case in (syncs_fail_on_all_nodes, what_failed_to_sync_is_written_again, a_table_cannot_be_read,
                      the_inodes_are_used_up, no_file_can_be_read_for_over_a_minute):
             run = counter.run_long if case is no_file_can_be_read_for_over_a_minute else counter.run

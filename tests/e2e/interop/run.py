@@ -3,6 +3,7 @@
   ops/dev run tests/e2e/interop/run.py [PART OF A CASE'S NAME]
 """
 
+import functools
 import sys
 
 import cases
@@ -29,6 +30,8 @@ import tls
 WITH_SINK = (in_swaks, in_curl, in_msmtp, in_smtplib, in_smtp_source, out_aiosmtpd)
 ALONE = (out_postfix, out_exim, out_login, out_tokens, next_hop_without, conversion, tls, relay_rules, logins,
          load_balancer, renewal, senders)
+# CI has swaks and smtplib as clients, and Postfix as a server.
+FURTHER_PEERS = (in_curl, in_msmtp, in_smtp_source, out_aiosmtpd, out_exim)
 
 
 def attempt(counter, name, function):
@@ -46,10 +49,11 @@ def run_with_sink(counter, module):
 
 def main():
     counter = cases.Cases(only=sys.argv[1] if len(sys.argv) > 1 else None)
-    for module in WITH_SINK:
-        attempt(counter, module.__name__, lambda module=module: run_with_sink(counter, module))
-    for module in ALONE:
-        attempt(counter, module.__name__, lambda module=module: module.run(counter))
+    for module in (*WITH_SINK, *ALONE):
+        if counter.gate_omits(module not in FURTHER_PEERS, module.__name__):
+            continue
+        run = functools.partial(run_with_sink, module=module) if module in WITH_SINK else module.run
+        attempt(counter, module.__name__, functools.partial(run, counter))
     return counter.finish()
 
 
