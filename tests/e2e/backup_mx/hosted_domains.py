@@ -188,7 +188,7 @@ def main():
         else:
             counter.run("aliases change only the envelope", aliases_change_only_the_envelope, world)
         counter.run("a node behind the control log answers 451", a_node_that_is_behind_defers, world, network)
-    with hosted_world.World(nodes=3) as world:
+    with hosted_world.World(nodes=3, postfix_primary=not no_postfix) as world:
         counter.run("kill -9 during a load leaves whole lists", a_killed_load_leaves_whole_lists, world,
                     options.addresses)
     return counter.finish()

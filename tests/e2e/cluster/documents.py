@@ -48,6 +48,7 @@ def node_file_is_accepted(text):
         text = re.sub(r'"/etc/holdfast/\w+\.pem"', f'"{certificate}"', text)
         text = re.sub(r'"/etc/holdfast/\w+\.key"', f'"{key}"', text)
         text = text.replace("/etc/holdfast/policy.textproto", str(policy)).replace('user: "holdfast"', "")
+        text = text.replace("/var/lib/holdfast", f"{directory}/data")
         file = pathlib.Path(directory) / "node.textproto"
         file.write_text(text)
         tools.run_client([harness.find_binary("node/holdfastd"), "--config", str(file), "--check"])
