@@ -30,4 +30,4 @@ class Kill:
         if not later:
             return "no mail of its groups was delivered after that"
         seconds, number = min(later)
-        return f"mail of its groups moved again {seconds:.1f} s later, first on node {number}"
+        return f"mail of its groups moved again {seconds:.2f} s later, first on node {number}"
