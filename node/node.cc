@@ -90,7 +90,7 @@ absl::Status Node::Impl::Bind() {
     limits.message_bytes_max = policy->settings().limits.message_bytes_max;
     limits.recipients_max = policy->settings().limits.recipients_max;
   };
-  options.is_ready = [this] { return state_.health.MayAccept().ok(); };
+  options.refusal = [this] { return state_.health.ConnectionRefusal(); };
   node_.listener = std::make_unique<smtp::Listener>(node_.io.executors(), services,
                                                     node_.certificates.tls(), std::move(options));
   node_.shutdown.Add(StopPhase::kClients, [this] { StopListener(); });
@@ -105,8 +105,7 @@ void Node::Impl::AnswerEarly() {
   node_.io.Start();
   node_.shutdown.Add(StopPhase::kThreads, [this] { node_.io.Stop(); });
   node_.early = std::make_unique<StartupResponder>(
-      StartupResponder::Parts{node_.io.first(), *node_.listener, state_.health,
-                              [this] { return Listen(); },
+      StartupResponder::Parts{node_.io.first(), state_.health, [this] { return Listen(); },
                               settings_.tls && settings_.tls->certificate_file.empty()},
       EarlyFacts{settings_.admin.socket, settings_.node_id, settings_.hostname, clock_.Now(),
                  state_.level.build().min, state_.level.build().max, nullptr,
@@ -218,8 +217,7 @@ void Node::Impl::MakeLoadWatch() {
       LoadWatch::Parts{clock_, [this] { return node_.store->Counters(); }, state_.health,
                        state_.registry, std::move(contexts), [this] { return MemoryUsed(); },
                        [this] { return node_.relay->queues().gate().crowded(); },
-                       *node_.apply_context,
-                       [this](std::string why) { node_.listener->SetTurnedAway(std::move(why)); }},
+                       *node_.apply_context},
       LoadWatchOptionsOf(settings_));
 }
 

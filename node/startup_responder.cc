@@ -26,7 +26,7 @@ StartupResponder::StartupResponder(const Parts& parts, EarlyFacts about) : parts
 
 void StartupResponder::TurnAway(const std::string& why) {
   parts_.health.SetStarting(why);
-  parts_.listener.SetTurnedAway("Not ready: " + why);
+  parts_.health.SetStartupRefusal(why);
   turns_away_.store(true);
   (void)parts_.listen();  // The listener may already be accepting.
 }
@@ -88,7 +88,7 @@ void StartupResponder::OnSpaceBack(const std::string& data_dir) {
 }
 
 void StartupResponder::OnTick(bool policy_known) {
-  if (policy_known && turns_away_.exchange(false)) parts_.listener.SetTurnedAway("");
+  if (policy_known && turns_away_.exchange(false)) parts_.health.SetStartupRefusal("");
 }
 
 }  // namespace holdfast::node

@@ -16,7 +16,6 @@
 #include "node/admin/core/early_admin.h"
 #include "node/common/alarm.h"
 #include "node/replication/env/node_health.h"
-#include "smtp/server/listener.h"
 
 namespace holdfast::node {
 
@@ -24,7 +23,6 @@ class StartupResponder {
  public:
   struct Parts {
     boost::asio::io_context& io;
-    smtp::Listener& listener;
     NodeHealth& health;
     // Starts the listener; false if it was already accepting.
     std::function<bool()> listen;

@@ -97,10 +97,6 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   std::vector<Endpoint> bound() const;
   void Start();
   void SetPaused(bool paused);
-  void SetTurnedAway(std::string why) {
-    MutexLock lock(mutex_);
-    turned_away_why_ = std::move(why);
-  }
   void Stop(absl::Duration deadline, std::function<void()> done);
   size_t sessions() const {
     MutexLock lock(mutex_);
@@ -174,7 +170,6 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   size_t running_ ABSL_GUARDED_BY(mutex_) = 0;
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
   bool paused_ ABSL_GUARDED_BY(mutex_) = false;
-  std::string turned_away_why_ ABSL_GUARDED_BY(mutex_);  // Empty: nobody is, for that.
   std::function<void()> done_ ABSL_GUARDED_BY(mutex_);
 };
 
@@ -362,13 +357,13 @@ void Listener::Impl::Welcome(tcp::socket socket, ClientFacts client, size_t port
 }
 
 std::optional<Reply> Listener::Impl::Admit(const std::string& key) {
+  const std::string refusal = options_.refusal ? options_.refusal() : "";
   MutexLock lock(mutex_);
   const auto refuse = [&](std::string_view why, RefusalReason reason = RefusalReason::kLimits) {
     return Reply(421, {4, 3, 2}, reason, format("{} {}; try again later", options_.hostname, why));
   };
   if (stopping_ || paused_) return refuse("Service is shutting down", RefusalReason::kNotReady);
-  if (!turned_away_why_.empty() && !(options_.is_ready && options_.is_ready()))
-    return refuse(turned_away_why_, RefusalReason::kNotReady);
+  if (!refusal.empty()) return refuse(refusal, RefusalReason::kNotReady);
   if (admitted_ >= options_.sessions_max) return refuse("Too many connections");
   const auto found = by_client_.find(key);
   if (found != by_client_.end() && found->second >= options_.sessions_per_client_max) {
@@ -497,7 +492,6 @@ void Listener::Stop(absl::Duration deadline, std::function<void()> done) {
   impl_->Stop(deadline, std::move(done));
 }
 void Listener::SetPaused(bool paused) { impl_->SetPaused(paused); }
-void Listener::SetTurnedAway(std::string why) { impl_->SetTurnedAway(std::move(why)); }
 size_t Listener::sessions() const { return impl_->sessions(); }
 
 }  // namespace holdfast::smtp

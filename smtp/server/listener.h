@@ -57,9 +57,9 @@ struct ListenerOptions {
   // Called for each new session with a copy of `limits`, on any of the executors: for what policy
   // may change while the listener runs. May be empty.
   std::function<void(SessionLimits&)> adjust;
-  // Overrides SetTurnedAway() while it returns true, so that a server which reports that it is
-  // ready never greets with an outdated reason. Called on any of the executors. May be empty.
-  std::function<bool()> is_ready;
+  // Called for each new connection, on any of the executors. If it returns a text, the client gets
+  // 421 with that text and a close. Open sessions are not affected. May be empty.
+  std::function<std::string()> refusal;
 };
 
 class Listener {
@@ -88,10 +88,6 @@ class Listener {
   // While paused, a new connection gets 421 and a close, and sessions end with 421 before their
   // next transaction: those that were open when the pause began end, whatever follows. Thread-safe.
   void SetPaused(bool paused);
-
-  // New connections get 421 with this reason and a close, while those that are open go on; empty:
-  // they are welcome again. Thread-safe.
-  void SetTurnedAway(std::string why);
 
   size_t sessions() const;
 

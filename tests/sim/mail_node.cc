@@ -348,8 +348,7 @@ node::RelayEdges MailNode::Edges(Random luck) {
                              {},
                              [] { return 0.0; },
                              [] { return false; },
-                             node_.apply_context(),
-                             [](const std::string&) {}},
+                             node_.apply_context()},
       node::LoadWatch::Options{node_.id(), cluster_.timing.tick, {}, {}});
   return {node_.host(),
           node_.store(),

@@ -157,29 +157,21 @@ TEST_F(ListenerTest, OneClientCannotTakeAllConnections) {
 }
 
 TEST_F(ListenerTest, WhoComesWhileOthersAreTurnedAwayHearsWhyAndWhoIsThereStays) {
+  const auto overloaded = std::make_shared<std::atomic<bool>>(false);
+  options_.refusal = [overloaded] { return overloaded->load() ? "This node is overloaded" : ""; };
   const uint16_t port = Start();
   Client before(port);
   EXPECT_EQ(before.Line(), "220 relay.test ESMTP Holdfast");
-  listener_->SetTurnedAway("This node is overloaded");
+  overloaded->store(true);
   Client away(port);
   EXPECT_EQ(away.Line(), "421 4.3.2 relay.test This node is overloaded; try again later");
   EXPECT_EQ(away.Line(), "");
   before.Send("HELO c\r\nMAIL FROM:<a@x.test>\r\n");
   EXPECT_EQ(before.Line(), "250 relay.test");
   EXPECT_EQ(before.Line(), "250 2.1.0 Ok");
-  listener_->SetTurnedAway("");
+  overloaded->store(false);
   Client after(port);
   EXPECT_EQ(after.Line(), "220 relay.test ESMTP Holdfast");
-}
-
-TEST_F(ListenerTest, ReadyServerTurnsNobodyAway) {
-  const auto ready = std::make_shared<std::atomic<bool>>(false);
-  options_.is_ready = [ready] { return ready->load(); };
-  const uint16_t port = Start();
-  listener_->SetTurnedAway("Not ready");
-  EXPECT_EQ(Client(port).Line(), "421 4.3.2 relay.test Not ready; try again later");
-  ready->store(true);
-  EXPECT_EQ(Client(port).Line(), "220 relay.test ESMTP Holdfast");
 }
 
 TEST_F(ListenerTest, LoadBalancerNamesTheClient) {

@@ -125,10 +125,7 @@ void LoadWatch::Judge(const std::vector<VoterReport>& voters,
   parts_.health.SetOverloaded(load.refusing ? load.refuse_reason : "",
                               load.refuse_part == LoadPart::kMemory);
   better_elsewhere_ = BetterElsewhere(options_.self, voters);
-  const bool turn_away = load.refusing && better_elsewhere_;
-  if (std::exchange(turned_away_, turn_away) != turn_away) {
-    parts_.turn_away(turn_away ? "This node is overloaded" : "");
-  }
+  parts_.health.SetBetterElsewhere(better_elsewhere_);
   JudgeSpace(voters);
   JudgeClock(std::move(others_ahead), voters.size());
 }

@@ -50,8 +50,6 @@ class LoadWatch {
     // Whether due mail waits for this node's own bounds; asked in the apply context.
     std::function<bool()> due_mail_waits;
     Context& apply;
-    // New connections get 421 and this; empty: they don't.
-    std::function<void(std::string)> turn_away;
   };
   struct Options {
     NodeId self;
@@ -101,7 +99,6 @@ class LoadWatch {
   raft::StoreCounters counters_;
   absl::Duration last_latency_;  // Of syncs, as they ended last.
   bool space_short_ = false;
-  bool turned_away_ = false;
   bool better_elsewhere_ = false;
 
   mutable Mutex mutex_;

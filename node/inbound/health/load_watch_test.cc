@@ -27,8 +27,7 @@ class LoadWatchTest : public testing::Test {
                          {[this](auto task) { return context_.TryPost(std::move(task)); }},
                          [this] { return memory_used_; },
                          [this] { return due_mail_waits_; },
-                         context_,
-                         [this](std::string why) { turned_away_ = std::move(why); }},
+                         context_},
         options);
   }
 
@@ -52,7 +51,6 @@ class LoadWatchTest : public testing::Test {
   double memory_used_ = 0;
   bool due_mail_waits_ = false;
   bool contexts_run_ = true;
-  std::string turned_away_;
   std::vector<VoterReport> voters_{{NodeId{1}, true, true, true, false},
                                    {NodeId{2}, true, true, true, false},
                                    {NodeId{3}, true, true, true, false}};
@@ -89,7 +87,7 @@ TEST_F(LoadWatchTest, TheMeanOfTheSyncsCounts) {
   EXPECT_TRUE(watch_->state().overloaded);
   EXPECT_FALSE(watch_->state().refusing);
   EXPECT_TRUE(health_.MayAccept().ok());  // Groups go, mail stays welcome.
-  EXPECT_EQ(turned_away_, "");
+  EXPECT_EQ(health_.ConnectionRefusal(), "");
 }
 
 // Each looks short at the moment of most samples, for none of them ends between two.
@@ -149,7 +147,7 @@ TEST_F(LoadWatchTest, WhatIsRefusedForIsNamedAndNotTheMailThatWaits) {
   memory_used_ = 0.1;
   Run(10);
   EXPECT_TRUE(health_.MayAccept().ok());
-  EXPECT_EQ(turned_away_, "");
+  EXPECT_EQ(health_.ConnectionRefusal(), "");
   EXPECT_TRUE(watch_->state().overloaded);
 }
 
@@ -157,11 +155,11 @@ TEST_F(LoadWatchTest, FarBeyondThatMailIsRefusedAndClientsGoElsewhereIfThatHelps
   counters_.sync_running = absl::Seconds(5);
   Run(10);
   EXPECT_EQ(health_.MayAccept().code(), absl::StatusCode::kAborted);
-  EXPECT_EQ(turned_away_, "This node is overloaded");
+  EXPECT_EQ(health_.ConnectionRefusal(), "This node is overloaded");
   voters_[1].overloaded = voters_[2].overloaded = true;
   Run(1);
   EXPECT_EQ(health_.MayAccept().code(), absl::StatusCode::kAborted);
-  EXPECT_EQ(turned_away_, "");  // They hear it, and why, at MAIL.
+  EXPECT_EQ(health_.ConnectionRefusal(), "");  // They hear it, and why, at MAIL.
   counters_.sync_running = absl::ZeroDuration();
   Run(10);
   EXPECT_TRUE(health_.MayAccept().ok());

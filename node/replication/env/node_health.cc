@@ -15,6 +15,11 @@ void NodeHealth::SetStarting(std::string why) {
   starting_why_ = std::move(why);
 }
 
+void NodeHealth::SetStartupRefusal(std::string why) {
+  MutexLock lock(mutex_);
+  startup_refusal_ = std::move(why);
+}
+
 void NodeHealth::SetClusterSpaceShort(std::string why) {
   MutexLock lock(mutex_);
   space_short_ = std::move(why);
@@ -117,6 +122,13 @@ absl::Status NodeHealth::Ready() const {
   }
   if (!sessions_full_.load(std::memory_order_relaxed)) return absl::OkStatus();
   return absl::AbortedError(kSessionsFullText);
+}
+
+std::string NodeHealth::ConnectionRefusal() const {
+  if (MayAccept().ok()) return "";
+  MutexLock lock(mutex_);
+  if (!startup_refusal_.empty()) return "Not ready: " + startup_refusal_;
+  return !overloaded_.empty() && better_elsewhere_ ? "This node is overloaded" : "";
 }
 
 absl::Status NodeHealth::MayStamp() const {

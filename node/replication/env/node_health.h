@@ -61,6 +61,8 @@ class NodeHealth {
   void SetNoSpace(bool no_space) { no_space_.store(no_space, std::memory_order_relaxed); }
   // What the node still does or waits for before it takes part; empty: it does.
   void SetStarting(std::string why);
+  // The same in words for SMTP clients, which then get 421 as their greeting; empty: they do not.
+  void SetStartupRefusal(std::string why);
   void SetStopping() { stopping_.store(true, std::memory_order_relaxed); }
 
   // Reasons that come and go, in words; empty: no such reason.
@@ -68,6 +70,8 @@ class NodeHealth {
   void SetClusterSpaceShort(std::string why);
   // This node's load is beyond what it can bear. `memory`: of memory alone.
   void SetOverloaded(std::string why, bool memory);
+  // Another node is not overloaded, so an overload of this one closes new connections.
+  void SetBetterElsewhere(bool better) { better_elsewhere_ = better; }
   // This node's clock is too far from the others': it stamps nothing, so it begins nothing.
   void SetClockOff(std::string why);
   // Replaces this node's problem of that kind; one without text ends it. kNoSecretsKey makes the
@@ -112,6 +116,9 @@ class NodeHealth {
   absl::Status MayAccept(uint64_t message_bytes = kUndeclaredBytes) const;
   // MayAccept() for a client that has yet to connect: what /readyz and `status` report.
   absl::Status Ready() const;
+  // The text of the 421 that a new SMTP connection gets instead of a greeting, or empty. Always
+  // empty while MayAccept() is OK. For other causes, clients are refused at MAIL.
+  std::string ConnectionRefusal() const;
   // kUnavailable: what this node stamps with its time would be wrong.
   absl::Status MayStamp() const;
   // False from a start until this node has compared its clock with those of a quorum.
@@ -138,6 +145,7 @@ class NodeHealth {
   std::atomic<bool> starting_{false};
   std::atomic<bool> stopping_{false};
   std::atomic<bool> sessions_full_{false};
+  std::atomic<bool> better_elsewhere_{false};
   std::atomic<bool> commits_stuck_{false};
   std::atomic<bool> file_damaged_{false};
   std::atomic<bool> crash_backoff_{false};
@@ -146,6 +154,7 @@ class NodeHealth {
   LocalAccounts local_accounts_;
   mutable Mutex mutex_;
   std::string starting_why_ ABSL_GUARDED_BY(mutex_);
+  std::string startup_refusal_ ABSL_GUARDED_BY(mutex_);
   std::string space_short_ ABSL_GUARDED_BY(mutex_);
   std::string overloaded_ ABSL_GUARDED_BY(mutex_);
   bool overloaded_memory_ ABSL_GUARDED_BY(mutex_) = false;

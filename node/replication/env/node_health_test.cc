@@ -16,6 +16,32 @@ TEST(NodeHealthTest, RefusesWithoutALeaderWithTheReason) {
   EXPECT_TRUE(health.MayAccept().ok());
 }
 
+TEST(NodeHealthTest, ReadyNodeRefusesNoConnection) {
+  LeaderTable leaders(1);
+  NodeHealth health(leaders, 100);
+  EXPECT_EQ(health.ConnectionRefusal(), "");  // Without a quorum, clients are refused at MAIL.
+  health.SetStartupRefusal("this node waits for node 2");
+  EXPECT_EQ(health.ConnectionRefusal(), "Not ready: this node waits for node 2");
+  leaders.Set(GroupId{1}, true);
+  ASSERT_TRUE(health.Ready().ok());
+  EXPECT_EQ(health.ConnectionRefusal(), "");
+}
+
+TEST(NodeHealthTest, StartupAndOverloadRefuseConnectionsIndependently) {
+  LeaderTable leaders(1);
+  NodeHealth health(leaders, 100);
+  health.SetBetterElsewhere(true);
+  health.SetStartupRefusal("loading");
+  health.SetOverloaded("fsync takes 900 ms", /*memory=*/false);
+  health.SetOverloaded("", /*memory=*/false);
+  EXPECT_EQ(health.ConnectionRefusal(), "Not ready: loading");
+  health.SetOverloaded("fsync takes 900 ms", /*memory=*/false);
+  health.SetStartupRefusal("");
+  EXPECT_EQ(health.ConnectionRefusal(), "This node is overloaded");
+  health.SetOverloaded("", /*memory=*/false);
+  EXPECT_EQ(health.ConnectionRefusal(), "");
+}
+
 TEST(NodeHealthTest, AFilterThatIsDownAffectsOnlyReadiness) {
   LeaderTable leaders(1);
   leaders.Set(GroupId{1}, true);
