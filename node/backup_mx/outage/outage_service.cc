@@ -74,6 +74,8 @@ void OutageService::OnRows(const TableUpdate& update) {
   for (const auto& [name, row] : former) {
     if (!rows_.primaries.contains(name)) parts_.status.SetState(name, nullptr);
   }
+  // Mail may be queued and granted before the next tick.
+  LimitConnections(*parts_.status.Index());
 }
 
 void OutageService::OnRow(const TableUpdate::Row& row) {
@@ -229,6 +231,7 @@ void OutageService::Tick() {
     totals_.Step(number, reader, *policy->hosted_domains());
     HOLDFAST_CHECK(reader.status().ok()) << "queue rows: " << reader.status();
   }
+  if (step) LimitConnections(*index_);
   if (std::exchange(rows_changed_, false) || step) FollowReturns(*index_);
   if (!totals_.complete()) return;
   for (uint32_t group = 1; group <= groups_.size(); ++group) FollowGroup(GroupId{group}, *index_);
@@ -239,7 +242,7 @@ void OutageService::Tick() {
   coordinator_.SendNotices();
 }
 
-void OutageService::FollowReturns(const PrimaryIndex& index) {
+void OutageService::LimitConnections(const PrimaryIndex& index) {
   const absl::Time now = parts_.clock.Now();
   NextHops::Ramps ramps;
   const auto limit = [&ramps](const PrimaryDomains& primary, std::optional<uint32_t> connections) {
@@ -260,7 +263,15 @@ void OutageService::FollowReturns(const PrimaryIndex& index) {
     const bool away = state.phase == PrimaryPhase::kFailing || state.paused();
     limit(*primary,
           RampConnections(away ? now : state.ramp_from, now, primary->times.ramp_interval));
-    if (!MayBeRetried(state) || !totals_.complete()) continue;
+  }
+  next_hops_.SetRamps(std::move(ramps));
+}
+
+void OutageService::FollowReturns(const PrimaryIndex& index) {
+  for (const auto& [name, row] : rows_.primaries) {
+    const PrimaryDomains* const primary = index.Find(name);
+    const PrimaryState& state = *row.state;
+    if (primary == nullptr || !MayBeRetried(state) || !totals_.complete()) continue;
     absl::Time& retried = retried_.try_emplace(name, kNotYet).first->second;
     if (std::exchange(retried, state.retry_at) == state.retry_at) continue;
     EndBackoffs(*primary);
@@ -268,7 +279,6 @@ void OutageService::FollowReturns(const PrimaryIndex& index) {
       if (group.leads) AddToSweep(parts_.status, *primary, state.retry_at, &group.sweep);
     }
   }
-  next_hops_.SetRamps(std::move(ramps));
 }
 
 void OutageService::FollowMoves(const PrimaryIndex& former, const PrimaryIndex& index) {

@@ -60,6 +60,8 @@ class OutageService {
   void OnRow(const TableUpdate::Row& row);
   void OnDeferred(QueueGroup& group, const HostedDomain& domain,
                   const queue::RecipientDeferred& deferred, absl::Time started);
+  // Sets the ramps of the next hops from the rows and the present time.
+  void LimitConnections(const PrimaryIndex& index);
   void FollowReturns(const PrimaryIndex& index);
   // Makes the mail of domains due that have another primary than in `former`.
   void FollowMoves(const PrimaryIndex& former, const PrimaryIndex& index);

@@ -235,6 +235,11 @@ def mail_that_an_operator_bounces_is_kept():
         wait_copies(world.node, 1)
 
 
+def reset_connections_peak(receiver):
+    cases.wait_until(lambda: not receiver.connections(), SECONDS, "all connections are closed")
+    receiver.take_connections_peak()
+
+
 def redelivery_starts_slowly():
     with World(1, KEEP, postfix_primary=False) as world:
         node = world.node
@@ -243,13 +248,14 @@ def redelivery_starts_slowly():
             accept(world, [ALICE], f"id-{number}")
         harness.wait_empty([node])
         node.terminate()  # Closes its idle connections.
+        reset_connections_peak(world.mailboxes)
         node.start()
         node.wait_admin_service()
-        node.cli("destination", "pause", "--all", "--for", "1h", "--reason", "all messages become due at once")
-        world.mailboxes.take_connections_peak()
+        # The node asks the primary for its extensions once after the start. The limit is for deliveries.
+        cases.wait_until(world.mailboxes.take_connections_peak, SECONDS, "the probe of the primary")
+        reset_connections_peak(world.mailboxes)
         begun = time.monotonic()
         node.cli("redeliver", "--domain", DOMAIN, "--since", "1h", "--partial")
-        node.cli("destination", "resume", "--all")
         harness.wait_empty([node])
         expect_equal(len(world.mailboxes.records()), 80, "deliveries")
         peak, allowed = world.mailboxes.take_connections_peak(), 2 << int((time.monotonic() - begun) / 10)
