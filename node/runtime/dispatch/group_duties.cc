@@ -224,8 +224,8 @@ void GroupDuties::Tick() {
     in_doubt_.Sweep(GroupReader(*rows_));
     FollowQuarantine();
     unreadable_.Tick();
-    FollowLevel();
   }
+  FollowLevel();
   if (now >= next_stale_sweep_) AbandonStale();
   SweepSuppressed(*parts_.policy.Current());
   ProposeRetry(retries_.Step(GroupReader(*rows_), parts_.clock.Now()));
@@ -238,13 +238,17 @@ uint32_t GroupDuties::StateVersion() const {
   return *version;
 }
 
-// Again with the next sweep where it was lost.
+bool GroupDuties::IsBelow(uint32_t level) {
+  if (state_version_ < level) state_version_ = StateVersion();
+  return state_version_ < level;
+}
+
 void GroupDuties::FollowLevel() {
   const bool early = options_.mutation == NodeMutation::kRaiseEarly;
   const uint32_t agreed = early ? parts_.level.build().max : parts_.level.agreed();
-  if (agreed <= state_version_) return;
-  state_version_ = StateVersion();
-  if (agreed <= state_version_) return;
+  const absl::Duration now = parts_.clock.SinceBoot();
+  if (!IsBelow(agreed) || now < next_raise_) return;
+  next_raise_ = now + kSweepInterval;  // The proposal may be lost.
   Log(LogLevel::kInfo, "raises_state_version",
       {{"group", group_.value()}, {"from", state_version_}, {"to", agreed}});
   command::Command raise;
@@ -262,7 +266,8 @@ void GroupDuties::Wake() {
 }
 
 void GroupDuties::RunScheduler(bool all_due) {
-  scheduler_.SetPaused(!MayAttempt() || recorder_->stuck());
+  // A group below the cluster's level would record outcomes by older rules, without dead letters.
+  scheduler_.SetPaused(!MayAttempt() || recorder_->stuck() || IsBelow(parts_.level.agreed()));
   parts_.permits.Advance(parts_.clock.SinceBoot());
   scheduler_.SetBulkPaused(parts_.send_check != nullptr && parts_.send_check->bulk_must_wait());
   parts_.permits.AllowBehind(parts_.gate.roomy());

@@ -206,7 +206,10 @@ class GroupDuties {
   // `task` was granted in this leadership: what other leaders did meanwhile it can't know.
   bool IsOurs(const AttemptTask& task) const { return leads_ && task.leadership == leadership_; }
   bool MayStart(const AttemptTask& task) const { return MayAttempt() && IsOurs(task); }
-  // Once the control group permits it, the group goes there by an entry of its own log.
+  // Whether the group's state version is lower.
+  bool IsBelow(uint32_t level);
+  // Once the control group permits it, the group goes there by an entry of its own log. No attempt
+  // is granted until then.
   void FollowLevel();
   void ReportNotSent(const std::shared_ptr<AttemptTask>& task);
   void FollowHandOver();
@@ -255,6 +258,7 @@ class GroupDuties {
   std::pair<std::shared_ptr<const Pauses>, uint64_t> pauses_;
   std::shared_ptr<const HostedDomains> hosted_domains_;
   uint32_t state_version_ = kFirstFeatureLevel;  // When it was read last.
+  absl::Duration next_raise_;                    // Clock::SinceBoot().
   // Attempts of this life, from grant to recorded outcome, by attempt id.
   AttemptsUnderWay under_way_;
   // Granted, and to be held instead of attempted, by attempt id.

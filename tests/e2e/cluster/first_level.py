@@ -3,11 +3,14 @@
   ops/dev run tests/e2e/cluster/first_level.py [--only NAME]
 """
 
+import concurrent.futures
+import smtplib
 import sys
 
 import cases
 import cluster as cluster_module
 import harness
+import scripted_smtp
 
 OLD = "node/holdfastd_level1"  # It speaks level 1 alone.
 PREVIOUS = "node/holdfastd_level2"  # It speaks levels 1 and 2.
@@ -103,6 +106,27 @@ def a_node_alone_has_the_new_fields_at_once() -> str:
         return node.cli("policy", "apply", "-", input_text='own_hosts: "mx.example.com"\n').stdout.strip()
 
 
+def mail_is_handled_at_the_new_level_at_once() -> None:
+    """Queue groups follow the cluster's level a moment later. Level 1 would keep none of this mail."""
+    with scripted_smtp.Host(answers={"DOT": "554 5.3.4 Message too big"}) as receiver, harness.Node(
+            harness.NodeOptions(routes={"*": receiver.hop}, steady_leaders=False)) as node:
+        node.program = OLD
+        node.start()
+        node.terminate()
+        node.program = "node/holdfastd"
+        node.start()
+        node.wait_admin_service()
+        with smtplib.SMTP("127.0.0.1", node.smtp_port) as client, concurrent.futures.ThreadPoolExecutor() as pool:
+            raised = pool.submit(node.cli, "cluster", "raise-level", "--reason", "a test")
+            cases.wait_until(lambda: raised.done() or f"feature_level={NEWEST}" in node.log.read_text(),
+                             cases.HANG_SECONDS, node.log_tail, poll=0.002)
+            for number in range(12):
+                client.sendmail("", [f"user@far{number}.test"], b"Subject: first\r\n\r\ntext\r\n")
+            raised.result()
+        harness.wait_empty([node])
+        cases.expect_equal(len(node.cli_json("kept", "list").get("copies", [])), 12, "dead letters")
+
+
 def main() -> int:
     counter = cases.from_arguments(__doc__)
     counter.run("a node alone begins at the newest level", a_node_alone_begins_at_the_newest)
@@ -112,6 +136,7 @@ def main() -> int:
         counter.run(f"a first node of level {level} takes part", an_older_first_node_takes_part, program, level)
     counter.run("a new field waits for its level", a_new_field_waits_for_its_level)
     counter.run("a node alone has the new fields at once", a_node_alone_has_the_new_fields_at_once)
+    counter.run("mail is handled at the new level at once", mail_is_handled_at_the_new_level_at_once)
     return counter.finish()
 
 
