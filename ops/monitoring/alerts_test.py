@@ -425,11 +425,29 @@ def fires(world: World, alerts: list[Alert], minutes: int) -> None:
                                  "exp_alerts": [said(one) for one in alerts if one.name == name]} for name in names],
             "promql_expr_test": [{"expr": 'count by (alertname) (ALERTS{alertstate="firing"})',
                                   "eval_time": f"{minutes}m", "exp_samples": counts}]}
+    run_promtool_test(test)
+
+
+def run_promtool_test(test: dict[str, object]) -> None:
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory:
         file = pathlib.Path(directory, "test.yml")
         # JSON is YAML, too.
         file.write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": "1m", "tests": [test]}))
         promtool("test", "rules", str(file))
+
+
+def first_bounces_of_a_destination_are_shown() -> None:
+    """A destination gets its counter when it becomes busy, so its first sample may have all of its bounces."""
+    panels = json.loads((ROOT / "ops/monitoring/grafana.json").read_text())["panels"]
+    query = next(one for one in panels if one["title"] == "Destinations with the most bounces")["targets"][0]["expr"]
+    values = {"new.test": "_x25 40+0x5", "old.test": "7+0x30", "steady.test": "0+2x30"}
+    run_promtool_test({
+        "interval": "1m",
+        "input_series": [{"series": f'holdfast_outcomes_total{{job="holdfast",outcome="bounced",destination="{name}"}}',
+                          "values": value} for name, value in values.items()],
+        "promql_expr_test": [{"expr": query.replace("$job", "holdfast").replace("$__range", "10m"), "eval_time": "30m",
+                              "exp_samples": [{"labels": '{destination="new.test"}', "value": 40},
+                                              {"labels": '{destination="steady.test"}', "value": 20}]}]})
 
 
 def each_alert_has_a_case() -> None:
@@ -443,6 +461,7 @@ def main() -> int:
     counter.run("each alert has a case", each_alert_has_a_case)
     counter.run("each alert leads to its runbook", runbooks_are_there)
     counter.run("rules and board ask for metrics that exist", metrics_exist)
+    counter.run("the first bounces of a destination are shown", first_bounces_of_a_destination_are_shown)
     for minutes, some in ((LOOK, CASES), (LATER, LATE_CASES)):
         for name, (world, alerts) in some.items():
             counter.run(name, fires, world, alerts, minutes)
