@@ -114,6 +114,8 @@ def a_node_file_that_closes_a_port_is_named(site: Site) -> None:
 def the_copy_never_overrides_the_cluster(site: Site) -> None:
     node = site.nodes[2]
     copy = node.etc / "node.services"
+    # The node has just been restarted, and writes the copy a moment after it is ready.
+    wait_until(lambda: ":2525" in copy.read_text(), HANG_SECONDS, copy.read_text)
     text = copy.read_text()
     for content, is_wiped in (("}", False), (text.replace(":2525", ":2526"), False), (text, True)):
         node.terminate()
@@ -122,7 +124,7 @@ def the_copy_never_overrides_the_cluster(site: Site) -> None:
             must("find", node.data, "-mindepth", "1", "-delete")
         node.start()
         expect("0.0.0.0:2525" in node.listening(), f"{node.listening()}")
-        wait_until(lambda: copy.read_text() == text, HANG_SECONDS, copy.read_text)
+        wait_until(lambda: copy.read_text() == text, HANG_SECONDS, lambda: f"{text}, not {copy.read_text()}")
         site.wait_healthy()
 
 
