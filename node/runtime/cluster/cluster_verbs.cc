@@ -126,6 +126,10 @@ absl::Status ClusterVerbs::Transfer(const admin::ClusterTransferRequest& request
                                     absl::Time deadline, admin::ClusterTransferResponse* response) {
   const GroupId group{request.group()};
   const NodeId target{request.to_node_id()};
+  // It still has the leaders of the time before its removal.
+  if (parts_.health.removed())
+    return absl::FailedPreconditionError(
+        "this node was removed from the cluster; use another node");
   const std::optional<raft::GroupStatus> status = parts_.groups.Status(group);
   if (!status) {
     return MakeStatus(absl::StatusCode::kFailedPrecondition, "there is no group {}", group.value());

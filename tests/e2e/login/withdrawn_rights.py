@@ -117,7 +117,9 @@ def a_removed_node_changes_nothing_and_admits_nobody(nodes):
     audit = first.cli_json("audit", "list")
     for command in (("admin", "add", "x", "--role", "operator"), ("user", "remove", "billing"),
                     ("destination", "pause", "--all", "--for", "1h", "--reason", "x"),
-                    ("suppression", "add", "a@p.example"), ("cluster", "transfer", "--group", "1", "--to", "2")):
+                    ("suppression", "add", "a@p.example"),
+                    *(("cluster", "transfer", "--group", str(group), "--to", number)
+                      for group in range(13) for number in "12")):
         expect(removed.cli(*command, check=False).returncode == 1, f"{command} has succeeded")
     policy = {"policy_text": 'postmaster_address: "anna@one.test"', "expected_version": 1}
     expect_equal([browser.call("Admin/PolicyApply", **policy)[0], script.call("Admin/PolicyApply", **policy)[0],
