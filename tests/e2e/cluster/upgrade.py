@@ -125,7 +125,7 @@ def the_level_is_raised_under_load(world):
     result = world.settle(loads.acknowledged(), "raise")
     cases.expect_equal(result.duplicates, 0, "duplicates")
     refuses(world.node(1), "the cluster is at feature level 2 already", "--to", "2")
-    refuses(world.node(1), "node 1 (node1.test) runs version", "--to", "7")
+    refuses(world.node(1), "node 1 (node1.test) runs version", "--to", f"{LEVELS[TODAY] + 1}")
     return f"{result.line()}; equal replicas: {cluster.compare_replicas()}"
 
 
