@@ -108,6 +108,33 @@ class OldImage(LostData):
         self.node.flush_cache()
 
 
+class DeletedFiles(MachineFault):
+    """Under the running process, which has NOTICE_SECONDS to restore them. Another fault may prevent that."""
+
+    NOTICE_SECONDS = 10
+    PATTERNS = ("store/*.log", "store/*.sst", "store/*.blob", "store/[CM]*", "store/*", "**/*")
+    is_restored = False
+
+    def pattern(self) -> str:
+        return self.PATTERNS[int(self.draw.fraction * len(self.PATTERNS))]
+
+    def text(self) -> str:
+        return f"{self.draw.kind}, {self.pattern()}"
+
+    def begin(self) -> None:
+        for path in list(self.node.disk.files.glob(self.pattern())):
+            if path.is_file():
+                path.unlink(missing_ok=True)
+
+    def check_restored(self) -> bool:
+        results = re.findall(r" event=store_file_lost .*result=(\S+)", self.node.log_text())
+        self.is_restored = set(results) == {"restored"}
+        return self.is_restored
+
+    def end(self) -> None:
+        pass
+
+
 class FullDisk(MachineFault):
     resource = "bytes"
 
@@ -172,6 +199,8 @@ class Clone(Outage):
 
 
 def has_spoiled_store(fault: chaos_faults.Fault) -> bool:
+    if isinstance(fault, DeletedFiles):
+        return not fault.is_restored
     return isinstance(fault, LostData) or (isinstance(fault, Clone) and fault.has_replaced_original())
 
 
@@ -182,6 +211,7 @@ KINDS: dict[str, type[chaos_faults.Fault]] = {
     "clone": Clone,
     "wiped disk": WipedDisk,
     **{f"damaged {kind}": DamagedFiles for kind in chaos_disks.STORE_FILES},
+    "deleted files": DeletedFiles,
     "full disk": FullDisk,
     "no inodes": NoInodes,
     "slow disk": chaos_faults.SlowDisk,
@@ -221,9 +251,11 @@ class Plan:
     has_tables: bool = False  # Otherwise the cluster is so young that all mail is in write-ahead logs.
 
 
-# With 0.5.0, the first erased all mail, and the second left all nodes down. In the others, which seeds rarely draw,
-# a restored quorum lacks mail that only the third node has.
+# With 0.6.0, the first lost all mail. With 0.5.0, the second erased all mail, and the third left all nodes down. In the
+# others, which seeds rarely draw, a restored quorum lacks mail that only the third node has.
 FIXED = {
+    "deleted-logs": Plan([Begin("deleted files", NODES, 0, 0), Begin("power loss", NODES, 0.5, 0)],
+                         [End(kind, node, 0) for kind in ("deleted files", "power loss") for node in NODES]),
     "late-disks": Plan([Begin("power loss", NODES, 0, 0), Begin("unmounted disk", NODES, 0, 0)],
                        [End("power loss", 1, 0), End("power loss", 2, 0), End("power loss", 3, 15),
                         *(End("unmounted disk", node, 45) for node in NODES)]),
@@ -246,4 +278,5 @@ def draw(seed: int) -> Plan:
     ends = [End(begin.kind, node, rng.choice(PAUSES_SECONDS)) for begin in begins for node in begin.nodes]
     rng.shuffle(ends)
     ends[-1] = dataclasses.replace(ends[-1], pause_seconds=0)
-    return Plan(begins, ends, rng.random() < 0.5 or "damaged table" in counts or "damaged blob" in counts)
+    needs_tables = counts.keys() & {"damaged table", "damaged blob", "deleted files"}
+    return Plan(begins, ends, rng.random() < 0.5 or bool(needs_tables))

@@ -52,10 +52,18 @@ def salvage(site, nodes):
     return found
 
 
-def begin_together(site, faults):
-    """Returns the messages whose last readable copy this has destroyed."""
+def wait_restored(site, faults, impaired):
+    site.offer_for(chaos_pairs.DeletedFiles.NOTICE_SECONDS)
+    for fault in faults:
+        if not fault.check_restored() and fault.node not in impaired:
+            site.wait(fault.check_restored, f"{fault.node.target} restores its files")
+
+
+def begin_together(site, faults, impaired):
+    """Returns the messages whose last readable copy this has destroyed. `impaired`: the nodes with another fault."""
     victims = [fault.node for fault in faults]
-    loses_data = isinstance(faults[0], chaos_pairs.LostData)
+    deletes = isinstance(faults[0], chaos_pairs.DeletedFiles)
+    loses_data = isinstance(faults[0], chaos_pairs.LostData) or (deletes and any(node in impaired for node in victims))
     with contextlib.ExitStack() as stack:
         if isinstance(faults[0], chaos_pairs.Outage):
             for node in victims:
@@ -64,6 +72,8 @@ def begin_together(site, faults):
         before = salvage(site, victims) if loses_data else {}
         for fault in faults:
             fault.begin()
+        if deletes:
+            wait_restored(site, faults, impaired)
         return before.keys() - salvage(site, site.nodes).keys() if before else set()
 
 
@@ -74,10 +84,11 @@ def apply(site, plan):
         site.write_tables()
     faults = {begin.kind: begin.faults(site) for begin in plan.begins}
     site.enqueue(12)  # Images lack these.
-    destroyed = set()
+    destroyed, impaired = set(), []
     for begin in plan.begins:
         say(f"begins on nodes {list(begin.nodes)}: {faults[begin.kind][begin.nodes[0]].text()}")
-        destroyed |= begin_together(site, list(faults[begin.kind].values()))
+        destroyed |= begin_together(site, list(faults[begin.kind].values()), impaired)
+        impaired += map(site.node, begin.nodes)
         site.offer_for(begin.pause_seconds)
     for end in plan.ends:
         say(f"ends on node {end.node}: {end.kind}")
