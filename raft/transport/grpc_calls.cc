@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "raft/transport/error_detail.h"
 #include "raft/transport/peer_codec.h"
 
 namespace holdfast::raft {
@@ -15,6 +16,10 @@ absl::Status Stopped() {
   return absl::CancelledError("the transport is stopping, or the peer left");
 }
 
+std::string WithoutDetail(const absl::Status& status) {
+  return status.ToString(absl::StatusToStringMode::kWithNoExtraData);
+}
+
 // What went wrong, when nothing tells whether the request was done.
 absl::Status Unknown(const absl::Status& why) {
   return MakeStatus(StatusCode::kDeadlineExceeded, "outcome unknown: {}", why.ToString());
@@ -22,7 +27,9 @@ absl::Status Unknown(const absl::Status& why) {
 
 // Certainly not done.
 absl::Status NotDone(const absl::Status& why) {
-  return MakeStatus(StatusCode::kUnavailable, "not asked: {}", why.ToString());
+  return WithCallErrorDetail(
+      MakeStatus(StatusCode::kUnavailable, "not asked: {}", WithoutDetail(why)),
+      CallErrorDetailOf(why));
 }
 
 absl::Status SaidBy(const peer::CallAnswer& answer) {
@@ -143,10 +150,11 @@ absl::Status GrpcCallLink::CheckGreeting(Asked& greeting, const grpc::Status& st
     return MakeStatus(StatusCode::kUnimplemented, "answer of format {}, not {}",
                       greeting.answer.format(), kPeerFormat);
   }
-  HOLDFAST_RETURN_IF_ERROR(SaidBy(greeting.answer));
   absl::Status ours =
       CheckHelloOf(greeting.answer.hello(), *greeting.context->auth_context(), options_, peer_.node)
           .status();
+  if (const absl::Status said = SaidBy(greeting.answer); !said.ok())
+    return ours.ok() ? WithCallErrorDetail(said, greeting.answer.hello().host()) : said;
   if (ours.ok()) ours = handler_.OnHello(peer_.node, greeting.answer.hello().host());
   return Annotate(ours, "refused the peer's hello");
 }
@@ -214,7 +222,7 @@ absl::StatusOr<std::string> GrpcCallLink::ResultOf(Asked& asked, const grpc::Sta
   const absl::StatusOr<NodeId> peer =
       CheckHelloOf(answer.hello(), *asked.context->auth_context(), options_, peer_.node);
   if (!peer.ok()) return Unknown(Annotate(peer.status(), "refused the peer's hello"));
-  const absl::Status said = SaidBy(answer);
+  const absl::Status said = WithCallErrorDetail(SaidBy(answer), answer.hello().host());
   if (answer.taken()) {
     HOLDFAST_RETURN_IF_ERROR(said);
     if (answer.answer().size() > options_.call_bytes_max) {
@@ -249,14 +257,14 @@ void GrpcCallLink::OnAnswered(Asked& asked, const grpc::Status& status) {
 void GrpcCallLink::LogDown(const absl::Status& why) {
   {
     MutexLock lock(mutex_);
-    if (last_error_ == why.ToString()) return;
-    last_error_ = why.ToString();
+    if (last_error_ == WithoutDetail(why)) return;
+    last_error_ = WithoutDetail(why);
   }
   Log(LogLevel::kWarn, "peer_down",
       {{"peer", peer_.node.value()},
        {"address", peer_.address},
        {"stream", "call"},
-       {"reason", why.ToString()}});
+       {"reason", WithoutDetail(why)}});
 }
 
 void GrpcCallLink::PeerCame() {

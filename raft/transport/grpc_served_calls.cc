@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/mutex.h"
+#include "raft/transport/error_detail.h"
 
 namespace holdfast::raft {
 
@@ -130,6 +131,7 @@ grpc::ServerUnaryReactor* ServedCalls::Serve(grpc::CallbackServerContext& contex
 void SetCallError(const absl::Status& error, peer::CallAnswer* answer) {
   answer->set_code(static_cast<uint32_t>(error.raw_code()));
   answer->set_error(std::string(holdfast::Message(error).substr(0, kCallErrorBytesMax)));
+  answer->mutable_hello()->set_host(CallErrorDetailOf(error));
 }
 
 grpc::ServerUnaryReactor* FinishNow(grpc::CallbackServerContext& context) {

@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "raft/transport/certificate_uris.h"
+#include "raft/transport/error_detail.h"
 #include "raft/transport/peer_codec.h"
 
 namespace holdfast::raft {
@@ -222,9 +223,12 @@ std::string_view StreamKindName(peer::StreamKind kind) {
 absl::Status RefusePeer(const GrpcTransportOptions& options, const std::string& address,
                         std::string_view stream, const absl::Status& why) {
   Log(LogLevel::kWarn, "peer_refused",
-      {{"address", address}, {"stream", stream}, {"reason", why.ToString()}});
-  return Annotate(
-      why, fmt::format("node {} of cluster {} refused", options.self.value(), options.cluster_id));
+      {{"address", address},
+       {"stream", stream},
+       {"reason", why.ToString(absl::StatusToStringMode::kWithNoExtraData)}});
+  const std::string refuser =
+      fmt::format("node {} of cluster {} refused", options.self.value(), options.cluster_id);
+  return WithCallErrorDetail(Annotate(why, refuser), CallErrorDetailOf(why));
 }
 
 absl::StatusOr<std::optional<PeerIdentity>> CertifiedIdentity(const grpc::AuthContext& auth,

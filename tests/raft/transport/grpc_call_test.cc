@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "proto/peer.grpc.pb.h"
+#include "raft/transport/error_detail.h"
 #include "raft/transport/grpc_transport.h"
 #include "raft/transport/transport.h"
 #include "tests/raft/transport/recording_peer.h"
@@ -152,9 +153,12 @@ TEST_F(GrpcCallTest, EchoesBothWaysOverTls) {
 
 TEST_F(GrpcCallTest, HandlersErrorComesBackAsSaid) {
   const std::vector<absl::Status> all = {
-      absl::UnavailableError("no leader"), absl::DeadlineExceededError("no commit in time"),
-      absl::ResourceExhaustedError("queue full"), absl::CancelledError(""),
-      absl::FailedPreconditionError("not the leader \xff")};
+      absl::UnavailableError("no leader"),
+      absl::DeadlineExceededError("no commit in time"),
+      absl::ResourceExhaustedError("queue full"),
+      absl::CancelledError(""),
+      absl::FailedPreconditionError("not the leader \xff"),
+      WithCallErrorDetail(absl::FailedPreconditionError("removed"), "detail \xff")};
   serving_.on_call = [&](NodeId, std::string request, CallReply reply) {
     reply(all.at(std::stoul(request)));
   };
@@ -456,6 +460,25 @@ TEST_F(GrpcCallTest, HostsThatDisagreeDoNotCall) {
             "UNAVAILABLE: not asked: FAILED_PRECONDITION: refused the peer's hello: other timers");
   EXPECT_EQ(desk_.taken(), 0u);
   caller_->Stop();
+}
+
+TEST_F(GrpcCallTest, RefusedHelloCarriesItsDetailToTheCaller) {
+  class Refusing final : public RecordingPeer {
+    absl::Status OnHello(NodeId, std::string_view) override {
+      return WithCallErrorDetail(absl::FailedPreconditionError("removed"), "typed values");
+    }
+  };
+  Refusing refusing;
+  server_ = StartTransport(LoopbackOptions(1, nullptr), refusing);
+  GrpcTransportOptions options = LoopbackOptions(2, nullptr);
+  options.peers = {{NodeId(1), AddressOf(*server_)}};
+  caller_ = StartTransport(options, calling_);
+  const std::shared_ptr<Outcome> outcome = Call("x");
+  EXPECT_EQ(outcome->code(), StatusCode::kUnavailable);
+  const absl::Status error = outcome->result().status();
+  EXPECT_EQ(CallErrorDetailOf(error), "typed values");
+  EXPECT_TRUE(Message(error).ends_with("refused: removed")) << error;
+  server_->Stop();
 }
 
 TEST_F(GrpcCallTest, StolenIdIsNotServed) {
