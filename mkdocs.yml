@@ -97,6 +97,7 @@ nav:
       - Rolling restart: runbooks/rolling-restart.md
       - Lost node: runbooks/lost-node.md
       - Stalled replication: runbooks/stalled-replication.md
+      - Outdated node: runbooks/outdated-node.md
       - Divergent replicas: runbooks/divergent-replicas.md
       - Full disk: runbooks/full-disk.md
       - Overloaded node: runbooks/overloaded-node.md
@@ -161,6 +162,7 @@ nav:
       - Consensus: design/consensus.md
       - Failover: design/failover.md
       - Membership: design/membership.md
+      - Fencing: design/fencing.md
       - Member settings: design/member-settings.md
       - Rebuilding a store: design/rebuild.md
       - Storage: design/storage.md

@@ -58,6 +58,18 @@ SlowCommits::Totals CommitTotals(const NodeMetrics& metrics, absl::Duration time
           absl::Seconds(metrics.commit_seconds.sum()) + timeout * unanswered};
 }
 
+absl::Status UseExclusionFiles(const std::string& data_dir, const std::string& incarnation,
+                               RelayOptions* options) {
+  HOLDFAST_ASSIGN_OR_RETURN(options->recovered_members,
+                            ReadRecoveredMembers(data_dir, incarnation));
+  options->store_exclusion = [data_dir, incarnation](const Exclusion& exclusion) {
+    if (const absl::Status written = WriteExclusion(data_dir, incarnation, exclusion);
+        !written.ok())
+      Log(LogLevel::kError, "exclusion_not_stored", {{"reason", Message(written)}});
+  };
+  return absl::OkStatus();
+}
+
 // The start of a gRPC server fails with kUnavailable if it cannot bind its address.
 absl::Status OfGrpcServer(const absl::Status& started) {
   return absl::IsUnavailable(started) ? AsBindFailure(started) : started;
@@ -115,12 +127,6 @@ void Node::Impl::AnswerEarly() {
                  }});
   node_.shutdown.Add(StopPhase::kAnnounce, [this] { node_.early->LeaveSocket(); });
   node_.room.OnWaiting([this](const std::string& why) { node_.early->OnWaiting(why); });
-  node_.room.OnRemoved([this] {
-    state_.health.SetRemoved();
-    Log(LogLevel::kWarn, "removed_from_cluster", {{"advice", "stop this node"}});
-    // Only `cluster recover` reads it, for a warning. The next start tries again.
-    (void)WriteRemovedFile(settings_.data_dir);
-  });
   admin_.ServeHttp();
 }
 
@@ -272,6 +278,8 @@ absl::Status Node::Impl::MakeRelay() {
   options.dot_notes = DotNotes::Open(settings_.data_dir + "/dots.notes",
                                      {2 * settings_.attempts.connections_max, ReadKernelBootId()});
   options.on_begun = [this] { ForgetFirstLevel(settings_); };
+  HOLDFAST_RETURN_IF_ERROR(
+      UseExclusionFiles(settings_.data_dir, node_.room.incarnation(), &options));
   node_.relay = node_.shutdown.Make<Relay>(
       StopPhase::kConsensus, settings_, state_,
       RelayEdges{*node_.host, *node_.store, node_.room, *node_.apply_context, *node_.timers_context,
@@ -383,7 +391,6 @@ absl::Status Node::Impl::StartGroups() {
     node_.room.gate().SetRemoved(RemovedNodes(rows));
   node_.room.Open(*node_.host, [this] { return MakeBeat(); });
   StartInboundChecks();
-  state_.health.SetPolicyPending(true);  // Until the first tick.
   AddDuties();
   StartTicker();
   return absl::OkStatus();

@@ -36,6 +36,9 @@ enum class NodeMutation : uint8_t {
   kKeepAcknowledgements = 41,  // Members remember what the old store has acknowledged.
   kNoRebuildFence = 42,        // Members accept the messages of the old store.
   kRebuildUnasked = 43,        // A node replaces its store without the cluster's decision.
+  // Found by changes of the policy (tests/sim/partial_failure_policy.cc).
+  kNoFencing = 50,          // A node acts on whatever policy it has.
+  kControlNotBridged = 51,  // A store-only node never leads the control group.
 };
 
 }  // namespace holdfast::node

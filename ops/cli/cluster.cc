@@ -329,7 +329,8 @@ void AddRemove(CLI::App& cluster, Session& session) {
   AddYesFlag(remove);
   remove->footer(
       "Drain the node first if it is running. Its id cannot be reused: the machine can rejoin\n"
-      "with `cluster join` under a new id and with an empty data directory.\n"
+      "with `cluster join` under a new id and with a new data directory. Keep the old one if it\n"
+      "may have mail that the cluster lacks; `holdfastd salvage` exports that.\n"
       "Examples:\n"
       "  holdfast cluster remove --node 2 --reason 'retired'");
   session.OnRun(remove, [&session, request, remove, node] {

@@ -116,6 +116,16 @@ groups:
             Nodes of {{ $labels.job }} have different histories, and some accepted mail may not be delivered. Keep all data directories.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/divergent-replicas.md
 
+      - alert: HoldfastClusterSplit
+        expr: max by (job) (holdfast_node_problems{kind="cluster_split"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Nodes of {{ $labels.job }} from before a recovery are running again, and may have the only copy of some mail. Keep all data directories.
+          runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/lost-majority.md#the-other-nodes-return
+
       - alert: HoldfastReplicationStalled
         expr: >-
           max by (job, node) (avg_over_time(holdfast_replication_stalled[3m])) > 0.5

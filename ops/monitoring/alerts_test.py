@@ -193,6 +193,10 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
         Alert("HoldfastReplicasDiverged", CRITICAL,
               "Nodes of holdfast have different histories, and some accepted mail may not be delivered. Keep all "
               "data directories.")]),
+    "old nodes return after a recovery": (World().put("holdfast_node_problems", 1, 2, kind="cluster_split"), [
+        Alert("HoldfastClusterSplit", CRITICAL,
+              "Nodes of holdfast from before a recovery are running again, and may have the only copy of some mail. "
+              "Keep all data directories.")]),
     "one can't keep up": (World().put("holdfast_overloaded", 1, 2), [
         Alert("HoldfastOverloaded", WARNING,
               "Overloaded nodes of holdfast: 1. Their groups move to other nodes.")]),

@@ -121,8 +121,8 @@ constexpr ProblemTraits kProblemKinds[] = {
     {Problem::kHistoriesDiffer, "histories_differ", ProblemTraits::kNodes, admin::TROUBLE,
      ProblemTarget::CLUSTER, "cluster", "The committed logs of two nodes contradict each other",
      "Keep both data directories, and follow docs/runbooks/divergent-replicas.md."},
-    {Problem::kClusterSplit, "cluster_split", ProblemTraits::kNodes, admin::TROUBLE,
-     ProblemTarget::CLUSTER, "cluster",
+    {Problem::kClusterSplit, "cluster_split", ProblemTraits::kOwnNode, admin::TROUBLE,
+     ProblemTarget::NODE, "",
      "Nodes from before `cluster recover` are running beside the recovered cluster",
      "Keep all data directories: each side may have mail that the other lacks "
      "(docs/runbooks/lost-majority.md#the-other-nodes-return)."},

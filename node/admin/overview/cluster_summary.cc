@@ -13,6 +13,7 @@
 #include "node/admin/core/record_problems.h"
 #include "node/admin/overview/overview_text.h"
 #include "node/common/cluster_health.h"
+#include "node/replication/env/node_health.h"
 
 namespace holdfast::node {
 namespace {
@@ -234,9 +235,7 @@ void InspectPairs(const Cluster& cluster, admin::Mood link_mood,
 
 }  // namespace
 
-Headline RemovedHeadline() {
-  return {"This node was removed from the cluster. Stop it.", admin::TROUBLE, std::nullopt};
-}
+Headline RemovedHeadline() { return {kRemovedText, admin::TROUBLE, std::nullopt}; }
 
 Headline HeadlineOf(const Cluster& cluster, absl::Time now) {
   const Votes votes = Count(cluster, now);

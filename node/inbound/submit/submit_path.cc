@@ -183,8 +183,8 @@ absl::Status GroupSubmission::ReserveDisk(uint64_t bytes) {
 
 absl::Status GroupSubmission::Prepare(command::Command& command) const {
   command.set_policy_version(path_.parts_.policy.Current()->version());
-  // Refused at MAIL already, unless the clock was set meanwhile.
-  return path_.parts_.health.MayStamp();
+  // Refused at MAIL already, unless the cause is newer.
+  return path_.parts_.health.MayCommit();
 }
 
 boost::asio::awaitable<absl::Status> GroupSubmission::Propose(command::Command command,

@@ -61,6 +61,8 @@ enum class Feature : uint32_t {
   kStoredTemplates = 6,
   kTracking = 6,  // Opens and clicks.
   kWebhookFailover = 6,
+
+  kStoreOnlyControlLeader = 7,  // Of that node's build. The cluster's level does not matter.
 };
 
 constexpr uint32_t LevelOf(Feature feature) { return static_cast<uint32_t>(feature); }

@@ -6,12 +6,30 @@ namespace holdfast::node {
 namespace {
 
 constexpr char kSessionsFullText[] = "all SMTP sessions are in use (sessions.sessions_max)";
+constexpr auto kRetry = absl::StatusCode::kUnavailable;
+constexpr auto kNoRoom = absl::StatusCode::kResourceExhausted;
 
 }  // namespace
 
+void NodeHealth::Set(bool NodeFacts::*fact, bool value) {
+  MutexLock lock(mutex_);
+  facts_.*fact = value;
+}
+
+void NodeHealth::SetMembership(const MembershipFacts& membership, const Clock& clock) {
+  MutexLock lock(mutex_);
+  facts_.membership = membership;
+  clock_ = &clock;
+}
+
+void NodeHealth::SetDivergedFrom(NodeId member) {
+  MutexLock lock(mutex_);
+  facts_.diverged_from = member;
+}
+
 void NodeHealth::SetStarting(std::string why) {
   MutexLock lock(mutex_);
-  starting_.store(!why.empty(), std::memory_order_relaxed);
+  facts_.starting = !why.empty();
   starting_why_ = std::move(why);
 }
 
@@ -22,17 +40,20 @@ void NodeHealth::SetStartupRefusal(std::string why) {
 
 void NodeHealth::SetClusterSpaceShort(std::string why) {
   MutexLock lock(mutex_);
+  facts_.cluster_space_short = !why.empty();
   space_short_ = std::move(why);
 }
 
 void NodeHealth::SetOverloaded(std::string why, bool memory) {
   MutexLock lock(mutex_);
+  facts_.overloaded = !why.empty();
   overloaded_ = std::move(why);
   overloaded_memory_ = memory;
 }
 
 void NodeHealth::SetClockOff(std::string why) {
   MutexLock lock(mutex_);
+  facts_.clock_off = !why.empty();
   clock_off_ = std::move(why);
 }
 
@@ -41,6 +62,7 @@ void NodeHealth::Report(Problem problem) {
   MutexLock lock(mutex_);
   problems_.erase(kind);
   if (!problem.text.empty()) problems_.emplace(kind, std::move(problem));
+  facts_.no_secrets = problems_.contains(Problem::kNoSecretsKey);
 }
 
 std::optional<Problem> NodeHealth::Find(Problem::Kind kind) const {
@@ -68,12 +90,14 @@ std::string NodeHealth::cannot_lead() const {
 
 void NodeHealth::SetCannotReplicate(std::string why) {
   MutexLock lock(mutex_);
+  facts_.cannot_replicate = !why.empty();
   cannot_replicate_ = std::move(why);
 }
 
 std::string NodeHealth::cannot_replicate() const {
   MutexLock lock(mutex_);
-  return cannot_replicate_;
+  if (facts_.diverged_from == NodeId{}) return cannot_replicate_;
+  return std::string(Message(RefusalFor(Restriction::kDiverged)));
 }
 
 void NodeHealth::SetFloor(const FloorState& floor) {
@@ -137,53 +161,93 @@ absl::Status NodeHealth::MayStamp() const {
   return absl::UnavailableError(ToAbsl(clock_off_));
 }
 
-absl::Status NodeHealth::Reason() const {
-  HOLDFAST_RETURN_IF_ERROR(MayStamp());
+NodeFacts NodeHealth::Facts() const {
   MutexLock lock(mutex_);
-  if (problems_.contains(Problem::kNoSecretsKey)) {
-    return absl::UnavailableError("this node can't read the cluster's secrets");
-  }
-  if (!space_short_.empty()) return absl::ResourceExhaustedError(ToAbsl(space_short_));
-  if (overloaded_.empty()) return absl::OkStatus();
-  return MakeStatus(
-      overloaded_memory_ ? absl::StatusCode::kResourceExhausted : absl::StatusCode::kAborted,
-      "this node is overloaded: {}", overloaded_);
+  NodeFacts facts = facts_;
+  if (clock_ != nullptr) facts.now = clock_->SinceBoot();
+  return facts;
+}
+
+bool NodeHealth::IsCurrent() const {
+  const NodeFacts facts = Facts();
+  return !facts.membership.control || facts.membership.control->IsCurrent(facts.now);
 }
 
 absl::Status NodeHealth::MayAccept(uint64_t message_bytes) const {
-  if (stopping_.load(std::memory_order_relaxed)) return absl::UnavailableError("shutting down");
-  if (removed_.load(std::memory_order_relaxed)) {
-    return absl::UnavailableError("This node was removed from the cluster. Stop it.");
+  return Check(Activity::kAccept, message_bytes);
+}
+
+absl::Status NodeHealth::Check(Activity activity, uint64_t message_bytes) const {
+  const bool disk_reserve_reached = disk_.Room() < message_bytes;
+  // One lock for the decision and its text, which must agree.
+  MutexLock lock(mutex_);
+  NodeFacts facts = facts_;
+  if (clock_ != nullptr) facts.now = clock_->SinceBoot();
+  facts.disk_reserve_reached = disk_reserve_reached;
+  facts.no_leader = !leaders_.AnyHasLeader();
+  return RefusalFor(FindRestriction(facts, activity));
+}
+
+absl::Status NodeHealth::RefusalFor(Restriction restriction) const {
+  using enum Restriction;
+  switch (restriction) {
+    case kNone:
+    case kClockUnconfirmed:  // This and the next refuse no mail.
+    case kAwaitsMembers:
+      return absl::OkStatus();
+    case kStopping:
+      return {kRetry, "shutting down"};
+    case kRemoved:
+      return {kRetry, kRemovedText};
+    case kSuperseded:
+      return MakeStatus(kRetry,
+                        "the cluster was recovered on node {} without this node; see "
+                        "docs/runbooks/lost-majority.md",
+                        facts_.membership.recovered_member.value());
+    case kNoSpace:
+      return {kNoRoom, "insufficient storage: the disk is full or out of inodes"};
+    case kStarting:
+      return {kRetry, starting_why_};
+    case kStoreOnly:
+      return {kRetry, "this node is store-only"};
+    case kDrained:
+      return {kRetry, "this node is drained"};
+    case kDiskReserve:
+      return MakeStatus(kNoRoom, "insufficient storage: {} MiB free, {} MiB are kept in reserve",
+                        disk_.free_bytes() >> 20, disk_.reserve_bytes() >> 20);
+    case kDiskBehind:
+      return {kNoRoom, "the disk cannot keep up with incoming mail"};
+    case kDiverged:
+      return MakeStatus(kRetry, "no quorum: the history of this node differs from that of node {}",
+                        facts_.diverged_from.value());
+    case kOtherFormation:
+      return MakeStatus(kRetry,
+                        "no quorum: node {} belongs to another incarnation of this cluster; see "
+                        "docs/runbooks/two-clusters.md",
+                        facts_.membership.member_of_other_formation.value());
+    case kCannotReplicate:
+      return {kRetry, cannot_replicate_};
+    case kNoPolicy:
+      return {kRetry, "this node has not received the cluster's policy yet"};
+    case kNoQuorum:
+      return {kRetry, "no quorum: no queue group has a leader"};
+    case kCatchingUp:
+      return {kRetry, "this node is catching up with the cluster's policy"};
+    case kOutdated:
+      return {kRetry,
+              "this node's policy may be out of date, because the control group does not confirm "
+              "it; see docs/runbooks/outdated-node.md"};
+    case kClockOff:
+      return {kRetry, clock_off_};
+    case kNoSecrets:
+      return {kRetry, "this node can't read the cluster's secrets"};
+    case kClusterSpace:
+      return {kNoRoom, space_short_};
+    case kOverloaded:
+      return MakeStatus(overloaded_memory_ ? kNoRoom : absl::StatusCode::kAborted,
+                        "this node is overloaded: {}", overloaded_);
   }
-  if (no_space_.load(std::memory_order_relaxed)) {
-    return absl::ResourceExhaustedError("insufficient storage: the disk is full or out of inodes");
-  }
-  if (starting_.load(std::memory_order_relaxed)) {
-    MutexLock lock(mutex_);
-    if (!starting_why_.empty()) return absl::UnavailableError(ToAbsl(starting_why_));
-  }
-  if (store_only()) return absl::UnavailableError("this node is store-only");
-  if (draining_.load(std::memory_order_relaxed)) {
-    return absl::UnavailableError("this node is drained");
-  }
-  if (disk_.Room() < message_bytes) {
-    return MakeStatus(absl::StatusCode::kResourceExhausted,
-                      "insufficient storage: {} MiB free, {} MiB are kept in reserve",
-                      disk_.free_bytes() >> 20, disk_.reserve_bytes() >> 20);
-  }
-  if (disk_behind_.load(std::memory_order_relaxed)) {
-    return absl::ResourceExhaustedError("the disk cannot keep up with incoming mail");
-  }
-  if (const std::string why = cannot_replicate(); !why.empty()) {
-    return absl::UnavailableError(ToAbsl(why));
-  }
-  if (policy_pending_.load(std::memory_order_relaxed)) {
-    return absl::UnavailableError("this node has not received the cluster's policy yet");
-  }
-  if (!leaders_.AnyHasLeader()) {
-    return absl::UnavailableError("no quorum: no queue group has a leader");
-  }
-  return Reason();
+  return absl::InternalError("unknown restriction");
 }
 
 }  // namespace holdfast::node

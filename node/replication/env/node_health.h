@@ -1,6 +1,7 @@
 // node/replication/env/node_health.h
-// NodeHealth knows whether this node may accept mail now, and if not, why: the answer that clients
-// get at MAIL (before any content is read), that /readyz shows and that `holdfast status` prints.
+// NodeHealth collects the facts from which FindRestriction() decides whether this node may accept
+// and deliver mail now. It puts the reason into words: the answer that clients get at MAIL (before
+// any content is read), that /readyz shows and that `holdfast status` prints.
 // Threads: thread-safe.
 #pragma once
 
@@ -13,11 +14,13 @@
 
 #include <map>
 #include <vector>
+#include "base/clock.h"
 #include "base/mutex.h"
 #include "base/status.h"
 #include "node/common/problem.h"
 #include "node/replication/env/disk_budget.h"
 #include "node/replication/env/local_accounts.h"
+#include "node/replication/env/restrictions.h"
 #include "node/replication/env/sender_at_limit.h"
 #include "node/replication/groups/leader_table.h"
 
@@ -25,6 +28,10 @@ namespace holdfast::node {
 
 // What a message of unknown size is taken for at first. With less room none is begun.
 inline constexpr uint64_t kUndeclaredBytes = uint64_t{1} << 20;
+
+inline constexpr char kRemovedText[] =
+    "This node was removed from the cluster. Stop it. If it may have mail that the cluster lacks, "
+    "export that with `holdfastd salvage` (docs/runbooks/lost-majority.md).";
 
 // The state of this node's nightly backup.
 struct BackupHealth {
@@ -50,20 +57,23 @@ class NodeHealth {
   const DiskBudget& disk() const { return disk_; }
   // The cluster has not taken a policy over yet, or this node has not heard of it: mail that came
   // now would be judged by the default one.
-  void SetPolicyPending(bool pending) { policy_pending_.store(pending, std::memory_order_relaxed); }
-  void SetDraining(bool draining) { draining_.store(draining, std::memory_order_relaxed); }
-  void SetStoreOnly(bool store_only) { store_only_.store(store_only, std::memory_order_relaxed); }
-  bool store_only() const { return store_only_.load(std::memory_order_relaxed); }
-  void SetRemoved() { removed_.store(true, std::memory_order_relaxed); }
+  void SetPolicyPending(bool pending) { Set(&NodeFacts::policy_pending, pending); }
+  void SetDraining(bool draining) { Set(&NodeFacts::drained, draining); }
+  void SetStoreOnly(bool store_only) { Set(&NodeFacts::store_only, store_only); }
+  bool store_only() const { return Facts().store_only; }
+  // `clock` is that of the times in `membership`, and outlives this object's use.
+  void SetMembership(const MembershipFacts& membership, const Clock& clock);
+  // See NodeFacts::diverged_from.
+  void SetDivergedFrom(NodeId member);
   // So much mail waits in memory for the disk to take it that there is no memory for more.
-  void SetDiskBehind(bool behind) { disk_behind_.store(behind, std::memory_order_relaxed); }
+  void SetDiskBehind(bool behind) { Set(&NodeFacts::disk_behind, behind); }
   // The disk is so full that the store can't even be opened.
-  void SetNoSpace(bool no_space) { no_space_.store(no_space, std::memory_order_relaxed); }
+  void SetNoSpace(bool no_space) { Set(&NodeFacts::no_space, no_space); }
   // What the node still does or waits for before it takes part; empty: it does.
   void SetStarting(std::string why);
   // The same in words for SMTP clients, which then get 421 as their greeting; empty: they do not.
   void SetStartupRefusal(std::string why);
-  void SetStopping() { stopping_.store(true, std::memory_order_relaxed); }
+  void SetStopping() { Set(&NodeFacts::stopping, true); }
 
   // Reasons that come and go, in words; empty: no such reason.
   // Fewer than a majority of the nodes have room above their reserve.
@@ -83,6 +93,7 @@ class NodeHealth {
   std::string cannot_lead() const;
   // Replication to or from this node does not work, so it refuses mail.
   void SetCannotReplicate(std::string why);
+  // That reason, or a divergence; empty: neither.
   std::string cannot_replicate() const;
   // This node commits nothing, and no other can take over. Only Ready() reports it, because mail
   // for another group may still commit.
@@ -108,9 +119,11 @@ class NodeHealth {
   void SetFilterDown(std::string why);
   // New connections get 421, because all sessions are in use.
   void SetSessionsFull(bool full) { sessions_full_.store(full, std::memory_order_relaxed); }
-  bool removed() const { return removed_.load(std::memory_order_relaxed); }
+  bool removed() const { return Facts().membership.removed; }
+  // See ControlKnowledge.
+  bool IsCurrent() const;
 
-  // OK; kUnavailable (451): stopping, or no group has a leader that we can use;
+  // OK; kUnavailable (451): stopping, fenced, or no group has a leader that we can use;
   // kResourceExhausted (452): no room in memory, or on disks for a message of that size beside the
   // reserve; kAborted (421): overloaded, and the client should go elsewhere.
   absl::Status MayAccept(uint64_t message_bytes = kUndeclaredBytes) const;
@@ -121,38 +134,41 @@ class NodeHealth {
   std::string ConnectionRefusal() const;
   // kUnavailable: what this node stamps with its time would be wrong.
   absl::Status MayStamp() const;
+  // kUnavailable: a message that is being received must not be queued.
+  absl::Status MayCommit() const { return Check(Activity::kCommit, 0); }
+  // Whether this node may start an attempt.
+  bool MayDeliver() const { return Allows(Activity::kDeliver); }
   // False from a start until this node has compared its clock with those of a quorum.
-  bool has_compared_clock() const { return has_compared_clock_.load(); }
-  void SetComparedClock(bool compared) { has_compared_clock_.store(compared); }
+  bool has_compared_clock() const { return !Facts().clock_unconfirmed; }
+  void SetComparedClock(bool compared) { Set(&NodeFacts::clock_unconfirmed, !compared); }
   // Whether this node may end or erase something because of its age.
-  bool MayExpire() const { return has_compared_clock() && MayStamp().ok(); }
+  bool MayExpire() const { return Allows(Activity::kExpire); }
 
   LocalAccounts& local_accounts() { return local_accounts_; }
   const LocalAccounts& local_accounts() const { return local_accounts_; }
 
  private:
-  // Those reasons that need the lock.
-  absl::Status Reason() const;
+  void Set(bool NodeFacts::*fact, bool value);
+  // Without the facts about disk space and leaders, which only Check() needs.
+  NodeFacts Facts() const;
+  bool Allows(Activity activity) const {
+    return FindRestriction(Facts(), activity) == Restriction::kNone;
+  }
+  absl::Status Check(Activity activity, uint64_t message_bytes) const;
+  absl::Status RefusalFor(Restriction restriction) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const LeaderTable& leaders_;
   DiskBudget disk_;
-  std::atomic<bool> policy_pending_{false};
-  std::atomic<bool> draining_{false};
-  std::atomic<bool> store_only_{false};
-  std::atomic<bool> removed_{false};
-  std::atomic<bool> disk_behind_{false};
-  std::atomic<bool> no_space_{false};
-  std::atomic<bool> starting_{false};
-  std::atomic<bool> stopping_{false};
   std::atomic<bool> sessions_full_{false};
   std::atomic<bool> better_elsewhere_{false};
   std::atomic<bool> commits_stuck_{false};
   std::atomic<bool> file_damaged_{false};
   std::atomic<bool> crash_backoff_{false};
   std::atomic<uint64_t> store_bytes_{0};
-  std::atomic<bool> has_compared_clock_{true};
   LocalAccounts local_accounts_;
   mutable Mutex mutex_;
+  NodeFacts facts_ ABSL_GUARDED_BY(mutex_);
+  const Clock* clock_ ABSL_GUARDED_BY(mutex_) = nullptr;
   std::string starting_why_ ABSL_GUARDED_BY(mutex_);
   std::string startup_refusal_ ABSL_GUARDED_BY(mutex_);
   std::string space_short_ ABSL_GUARDED_BY(mutex_);

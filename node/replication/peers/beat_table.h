@@ -5,8 +5,10 @@
 
 #include <absl/time/time.h>
 
+#include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "base/mutex.h"
@@ -38,6 +40,7 @@ class BeatTable {
   // The result of a heartbeat that this node sent at `sent`.
   void OnSent(NodeId peer, bool answered, absl::Duration sent) {
     MutexLock lock(mutex_);
+    if (answered) answered_[peer] = std::max(answered_[peer], sent);
     const auto found = beats_.find(peer);
     if (found == beats_.end()) return;
     std::optional<absl::Duration>& since = found->second.unanswered_since;
@@ -51,11 +54,28 @@ class BeatTable {
     if (times.size() == kRoundTripSamples) times.erase(times.begin());
     times.push_back(time);
   }
+  // Whether the peer has answered a heartbeat that was sent at `since` or later. It has then
+  // accepted this node's hello.
+  bool HasAnswered(NodeId peer, absl::Duration since) const {
+    MutexLock lock(mutex_);
+    const auto found = answered_.find(peer);
+    return found != answered_.end() && found->second >= since;
+  }
   std::optional<HeardBeat> Of(NodeId peer) const {
     MutexLock lock(mutex_);
     const auto found = beats_.find(peer);
     if (found == beats_.end()) return std::nullopt;
     return found->second;
+  }
+  // Fitness.recovered_members of the heartbeats that arrived after `since`.
+  std::set<NodeId> RecoveredMembers(absl::Duration since) const {
+    std::set<NodeId> members;
+    MutexLock lock(mutex_);
+    for (const auto& [peer, last] : beats_) {
+      if (last.heard <= since) continue;
+      for (const uint64_t id : last.beat.fitness().recovered_members()) members.insert(NodeId{id});
+    }
+    return members;
   }
   std::map<NodeId, HeardBeat> All() const {
     MutexLock lock(mutex_);
@@ -65,6 +85,7 @@ class BeatTable {
  private:
   mutable Mutex mutex_;
   std::map<NodeId, HeardBeat> beats_ ABSL_GUARDED_BY(mutex_);
+  std::map<NodeId, absl::Duration> answered_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace holdfast::node

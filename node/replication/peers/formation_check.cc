@@ -40,12 +40,21 @@ bool HaveOtherFirstTokens(const peer_call::StoreOrigin& a, const peer_call::Stor
 
 }  // namespace
 
+Formation CompareFormations(const peer_call::Hello& said, const peer_call::Hello& own) {
+  const auto has_store = [](const peer_call::Hello& one) { return one.begun() || one.has_store(); };
+  const auto follows = [](const peer_call::Hello& later, const peer_call::Hello& earlier) {
+    return std::ranges::count(later.store().recovered_from(), earlier.incarnation()) > 0;
+  };
+  if (!has_store(said) || !has_store(own)) return Formation::kSame;
+  if (HaveOtherFirstTokens(said.store(), own.store())) return Formation::kUnrelated;
+  if (said.incarnation() == own.incarnation()) return Formation::kSame;
+  if (follows(said, own)) return Formation::kSuccessor;
+  return follows(own, said) ? Formation::kPredecessor : Formation::kUnrelated;
+}
+
 absl::Status CheckSameFormation(NodeId peer, const peer_call::Hello& said,
                                 const peer_call::Hello& own) {
-  const auto has_store = [](const peer_call::Hello& one) { return one.begun() || one.has_store(); };
-  if (!has_store(said) || !has_store(own)) return absl::OkStatus();
-  if (said.incarnation() == own.incarnation() && !HaveOtherFirstTokens(said.store(), own.store()))
-    return absl::OkStatus();
+  if (CompareFormations(said, own) == Formation::kSame) return absl::OkStatus();
   return MakeStatus(absl::StatusCode::kFailedPrecondition,
                     "node {} belongs to incarnation {} of this cluster ({}), this node to {} ({}): "
                     "the cluster was formed twice, or recovered. Check the mounts, and keep both "

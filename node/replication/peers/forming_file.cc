@@ -2,11 +2,14 @@
 
 #include <sys/stat.h>
 
+#include <sstream>
 #include <utility>
+#include <vector>
 
 #include "base/random.h"
 #include "base/text.h"
 #include "node/config/small_file.h"
+#include "node/replication/peers/peer_calls.h"
 
 namespace holdfast::node {
 namespace {
@@ -18,6 +21,20 @@ absl::StatusOr<std::optional<FormingRecord>> FormingRecordIn(const std::string& 
   absl::StatusOr<FormingRecord> record = FormingRecord::FromText(*text);
   if (!record.ok()) return Annotate(record.status(), path);
   return std::optional<FormingRecord>(*std::move(record));
+}
+
+constexpr char kRecoveriesFile[] = "/recovered_from";
+
+// A line for each incarnation, which may be the empty one.
+absl::StatusOr<std::vector<std::string>> ReadRecoveries(const std::string& data_dir) {
+  HOLDFAST_ASSIGN_OR_RETURN(const auto text, ReadSmallFile(data_dir + kRecoveriesFile));
+  std::istringstream lines(text.value_or(""));
+  std::vector<std::string> all;
+  for (std::string line; std::getline(lines, line);) {
+    if (line.find_first_not_of("0123456789abcdef") == std::string::npos) all.push_back(line);
+  }
+  if (std::ssize(all) > kRecoveriesMax) all.erase(all.begin(), all.end() - kRecoveriesMax);
+  return all;
 }
 
 }  // namespace
@@ -49,7 +66,17 @@ peer_call::StoreOrigin OriginOfStore(const std::string& data_dir, const FormingR
   }
   if (struct stat file{}; stat(FormingFile(data_dir).c_str(), &file) == 0)
     origin.set_created_us(file.st_mtime * int64_t{1'000'000});
+  // Without them, the old nodes still learn that they were removed.
+  for (const std::string& earlier : ReadRecoveries(data_dir).value_or(std::vector<std::string>()))
+    origin.add_recovered_from(earlier);
   return origin;
+}
+
+absl::Status RecordRecovery(const std::string& data_dir, const std::string& former) {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::vector<std::string> earlier, ReadRecoveries(data_dir));
+  std::string text;
+  for (const std::string& incarnation : earlier) text += incarnation + "\n";
+  return WriteDurably(data_dir + kRecoveriesFile, text + former + "\n");
 }
 
 absl::Status SaveFormedRecord(const std::string& data_dir, const FormingRecord& record) {

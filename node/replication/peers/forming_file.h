@@ -24,6 +24,10 @@ absl::StatusOr<std::optional<FormingRecord>> ReadFormingRecord(const std::string
 // For hellos. The store's age is that of the file.
 peer_call::StoreOrigin OriginOfStore(const std::string& data_dir, const FormingRecord& record);
 
+// After a recovery: adds the `former` incarnation to the file "recovered_from", by which the nodes
+// of that incarnation recognize their successor.
+absl::Status RecordRecovery(const std::string& data_dir, const std::string& former);
+
 // Writes the file and the copy of a node that has a store, where they differ from `record`.
 absl::Status SaveFormedRecord(const std::string& data_dir, const FormingRecord& record);
 

@@ -43,6 +43,8 @@ absl::Status CheckBeat(const peer_call::Beat& beat) {
   }
   fits &= beat.fitness().load_reason().size() <= kBeatTextBytesMax &&
           beat.fitness().moved_size() <= kGroupsPerBeatMax;
+  fits &= beat.leaders_size() <= kGroupsPerBeatMax &&
+          beat.fitness().recovered_members_size() <= kKnownNodesMax;
   fits &= beat.fitness().unreachable_size() <= kKnownNodesMax &&
           beat.fitness().heartbeats_size() <= kKnownNodesMax;
   for (const peer_call::LedGroup& group : beat.groups()) fits &= group.members_size() <= 64;
@@ -302,6 +304,7 @@ absl::StatusOr<peer_call::Hello> DecodeHello(std::string_view bytes) {
   peer_call::Hello hello;
   HOLDFAST_RETURN_IF_ERROR(Parse(bytes, "hello", &hello));
   if (hello.acknowledged_size() > kGroupsPerHelloMax ||
+      hello.store().recovered_from_size() > kRecoveriesMax ||
       hello.store().first_tokens_size() > raft::kClusterNodesMax)
     return Malformed("hello");
   return hello;

@@ -26,6 +26,7 @@ inline constexpr int kAttemptsPerQuestionMax = 1000;
 inline constexpr int kGroupsPerBeatMax = 4096;
 inline constexpr int kGroupsPerHelloMax = 2048;  // A hello has at most 64 KiB.
 inline constexpr int kKnownNodesMax = 64;
+inline constexpr int kRecoveriesMax = 64;  // In a StoreOrigin.
 inline constexpr int kSharesPerCallMax = 4000;
 inline constexpr int kAsksPerCallMax = 1000;     // Of SendAsks.
 inline constexpr int kUpdatesPerCallMax = 1000;  // Of QuotaGossip, each kind.

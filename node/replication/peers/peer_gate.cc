@@ -5,17 +5,24 @@
 #include <utility>
 
 #include "node/replication/peers/formation_check.h"
+#include "raft/transport/error_detail.h"
 
 namespace holdfast::node {
 namespace {
 
 std::string Milliseconds(uint64_t microseconds) { return format("{} ms", microseconds / 1000); }
 
+// Releases up to 0.6.0 look for these words in an error, and send nothing else.
+std::string RemovalText(NodeId node) {
+  return format("node {} was removed from this cluster", node.value());
+}
+
 absl::Status RemovedRefusal(NodeId peer) {
-  return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                    "node {} was removed from this cluster: stop it; it may join again under a "
-                    "new id with an empty directory",
-                    peer.value());
+  return MakeStatus(
+      absl::StatusCode::kFailedPrecondition,
+      "{}: stop it, and keep its data directory if that may have mail that the "
+      "cluster lacks; `holdfastd salvage` exports it (docs/runbooks/lost-majority.md)",
+      RemovalText(peer));
 }
 
 absl::Status ObsoleteStoreRefusal(NodeId peer) {
@@ -113,7 +120,9 @@ void PeerGate::Open(raft::GroupHost& host) {
   store_checked_ = intact;
 }
 
-std::string PeerGate::Hello(NodeId peer) {
+std::string PeerGate::Hello(NodeId peer) { return EncodeHello(MakeHello(peer)); }
+
+peer_call::Hello PeerGate::MakeHello(NodeId peer) {
   peer_call::Hello hello;
   hello.set_tick_us(static_cast<uint64_t>(absl::ToInt64Microseconds(timing_.tick)));
   hello.set_heartbeat_us(static_cast<uint64_t>(absl::ToInt64Microseconds(timing_.heartbeat)));
@@ -137,7 +146,8 @@ std::string PeerGate::Hello(NodeId peer) {
   if (store_) *hello.mutable_store() = *store_;
   hello.set_rebuild_count(own_count_.actual);
   hello.set_receiver_rebuild_count(counts_[peer].required);
-  return EncodeHello(std::move(hello));
+  hello.set_receiver_removed(removed_.contains(peer));
+  return hello;
 }
 
 absl::Status PeerGate::OnHello(NodeId peer, std::string_view bytes) {
@@ -148,7 +158,7 @@ absl::Status PeerGate::OnHello(NodeId peer, std::string_view bytes) {
     refusal.set_kind("node_refused");
     refusal.set_text(std::string(Message(checked)));
     NoteAbsence(peer, refusal);
-    return checked;
+    return raft::WithCallErrorDetail(checked, Hello(peer));
   }
   HOLDFAST_RETURN_IF_ERROR(CheckOwnCount(said->receiver_rebuild_count()));
   NoteSpeaks(peer, {said->feature_level_min(), said->feature_level_max()});
@@ -174,6 +184,25 @@ void PeerGate::NoteAbsence(NodeId peer, const peer_call::Absence& absence) {
 std::map<NodeId, peer_call::Absence> PeerGate::Absences() {
   MutexLock lock(mutex_);
   return absences_;
+}
+
+void PeerGate::OnHeartbeatFailed(NodeId self, NodeId peer, const absl::Status& error) {
+  const std::string detail = raft::CallErrorDetailOf(error);
+  if (detail.empty()) {
+    MutexLock lock(mutex_);
+    if (Message(error).find(RemovalText(self)) != std::string_view::npos) evidence_.SetRemoved();
+    return;
+  }
+  const absl::StatusOr<peer_call::Hello> said = DecodeHello(detail);
+  if (!said.ok()) return;
+  const peer_call::Hello own = MakeHello(peer);
+  MutexLock lock(mutex_);
+  evidence_.OnRefusal(peer, *said, own, clock_.SinceBoot());
+}
+
+PeerEvidence::Findings PeerGate::Evidence() {
+  MutexLock lock(mutex_);
+  return evidence_.At(clock_.SinceBoot());
 }
 
 uint32_t PeerGate::SpokenByAll(const std::vector<NodeId>& peers) {
@@ -226,29 +255,30 @@ absl::Status PeerGate::Greet(raft::GroupHost& host, NodeId peer, const Promises&
 
 absl::Status PeerGate::CheckHello(NodeId peer, const peer_call::Hello& hello) {
   const peer_call::Hello* const said = &hello;
+  const peer_call::Hello own = MakeHello(peer);
   {
     MutexLock lock(mutex_);
-    if (removed_.contains(peer)) return RemovedRefusal(peer);
+    evidence_.OnHello(peer, hello, own, clock_.SinceBoot());
   }
-  absl::StatusOr<peer_call::Hello> own = DecodeHello(Hello(peer));
-  HOLDFAST_RETURN_IF_ERROR(own.status());
+  if (own.receiver_removed() || CompareFormations(hello, own) == Formation::kPredecessor)
+    return RemovedRefusal(peer);
   const auto refuse = [](absl::StatusCode code, std::string text) {
     return absl::Status(code, text);
   };
-  if (said->tick_us() != own->tick_us() || said->heartbeat_us() != own->heartbeat_us() ||
-      said->election_min_us() != own->election_min_us()) {
+  if (said->tick_us() != own.tick_us() || said->heartbeat_us() != own.heartbeat_us() ||
+      said->election_min_us() != own.election_min_us()) {
     return refuse(
         absl::StatusCode::kFailedPrecondition,
         format(
             "node {} has different timers (tick {}, heartbeat {}, election_min {}) than this one "
             "({}, {}, {}): give all nodes of a cluster the same `timing`",
             peer.value(), Milliseconds(said->tick_us()), Milliseconds(said->heartbeat_us()),
-            Milliseconds(said->election_min_us()), Milliseconds(own->tick_us()),
-            Milliseconds(own->heartbeat_us()), Milliseconds(own->election_min_us())));
+            Milliseconds(said->election_min_us()), Milliseconds(own.tick_us()),
+            Milliseconds(own.heartbeat_us()), Milliseconds(own.election_min_us())));
   }
-  HOLDFAST_RETURN_IF_ERROR(CheckSameFormation(peer, hello, *own));
+  HOLDFAST_RETURN_IF_ERROR(CheckSameFormation(peer, hello, own));
   const absl::Duration apart = absl::AbsDuration(absl::FromUnixMicros(said->wall_time_us()) -
-                                                 absl::FromUnixMicros(own->wall_time_us()));
+                                                 absl::FromUnixMicros(own.wall_time_us()));
   if (apart > kClockDifferenceMax) {
     return refuse(absl::StatusCode::kFailedPrecondition,
                   format("the clocks of node {} and of this node are {} apart, more than {}: "
@@ -336,7 +366,8 @@ void PeerGate::OnCall(NodeId peer, std::string request, raft::CallReply reply) {
   const bool needs_no_store = decoded.ok() && (decoded->has_absence() || decoded->has_forming() ||
                                                decoded->has_join() || decoded->has_rebuild() ||
                                                decoded->has_scrub() || decoded->has_compare_log());
-  if (absl::Status speaks = CheckPeer(peer, !needs_no_store); !speaks.ok()) return reply(speaks);
+  if (const absl::Status speaks = CheckPeer(peer, !needs_no_store); !speaks.ok())
+    return reply(raft::WithCallErrorDetail(speaks, Hello(peer)));
   if (!decoded.ok()) {
     reply(decoded.status());
     return;

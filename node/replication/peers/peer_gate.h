@@ -24,6 +24,7 @@
 #include "node/config/settings.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/peers/peer_calls.h"
+#include "node/replication/peers/peer_evidence.h"
 #include "node/replication/peers/reset_watch.h"
 #include "raft/host/ack_memory.h"
 #include "raft/host/group_host.h"
@@ -109,10 +110,14 @@ class PeerGate final : public raft::PeerHandler {
 
   // Why peers send no heartbeats, by their own report or by this gate's refusal.
   std::map<NodeId, peer_call::Absence> Absences();
+  // A status heartbeat of node `self` has failed with `error`.
+  void OnHeartbeatFailed(NodeId self, NodeId peer, const absl::Status& error);
+  PeerEvidence::Findings Evidence();
 
  private:
   using Promises = std::vector<raft::Acknowledgement>;
 
+  peer_call::Hello MakeHello(NodeId peer);
   absl::Status CheckHello(NodeId peer, const peer_call::Hello& said);
   // The peer has not left, and supports the cluster's feature level. That goes by what its newest
   // connection said: others may have been there when the cluster was raised, and a leader that is
@@ -156,6 +161,7 @@ class PeerGate final : public raft::PeerHandler {
   };
   RebuildCount own_count_ ABSL_GUARDED_BY(mutex_);
   std::map<NodeId, RebuildCount> counts_ ABSL_GUARDED_BY(mutex_);
+  PeerEvidence evidence_ ABSL_GUARDED_BY(mutex_);
   ResetWatch resets_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -65,13 +65,6 @@ PeerBook::Addresses FilePeers(const NodeSettings& settings) {
   return peers;
 }
 
-// A node that was removed while it was down gets no more log entries. It only sees the refusal of
-// PeerGate::CheckHello(), whose words are the same in all releases.
-bool SaysRemoved(const absl::Status& refusal, NodeId self) {
-  return Message(refusal).find(format("node {} was removed from this cluster", self.value())) !=
-         std::string_view::npos;
-}
-
 std::string Substituted(const std::map<std::string, std::string>& substitutes,
                         const std::string& address) {
   return substitutes.contains(address) ? substitutes.at(address) : address;
@@ -598,14 +591,14 @@ void PeerRoom::Tick() {
   for (const NodeId peer : peers()) {
     // Not by Call(), which takes the empty answer for an error.
     calls_.fetch_add(1, std::memory_order_relaxed);
-    transport_->Call(
-        peer, bytes, kBeatTimeout, [this, peer, sent](const absl::StatusOr<std::string>& answer) {
-          beats_.OnSent(peer, answer.ok(), sent);
-          if (answer.ok()) beats_.OnRoundTrip(peer, clock_.SinceBoot() - sent);
-          if (AddressWatch::SaysDuplicate(answer.status())) OnRefusedAsDuplicate(peer);
-          const bool removed = !answer.ok() && SaysRemoved(answer.status(), settings_.node_id);
-          if (removed && !told_removed_.exchange(true)) tell_removed_();
-        });
+    transport_->Call(peer, bytes, kBeatTimeout,
+                     [this, peer, sent](const absl::StatusOr<std::string>& answer) {
+                       beats_.OnSent(peer, answer.ok(), sent);
+                       if (answer.ok()) beats_.OnRoundTrip(peer, clock_.SinceBoot() - sent);
+                       if (AddressWatch::SaysDuplicate(answer.status())) OnRefusedAsDuplicate(peer);
+                       if (!answer.ok())
+                         gate_.OnHeartbeatFailed(settings_.node_id, peer, answer.status());
+                     });
   }
 }
 

@@ -75,8 +75,6 @@ class PeerRoom final : public Peers {
   // Form() and Join() say, again and again while they wait, for what: a clause such as "this node
   // waits for nodes 2,3". Before either is called.
   void OnWaiting(std::function<void(const std::string&)> tell) { tell_waiting_ = std::move(tell); }
-  // Called once, on any thread, when a peer says that this node was removed. Before Open().
-  void OnRemoved(std::function<void()> tell) { tell_removed_ = std::move(tell); }
   // There is a store. Written down where a lost store is noticed at the next start.
   absl::Status SetFormed();
   // Before Open(), and also after a Start() that has refused the data directory. It does not wait,
@@ -178,8 +176,6 @@ class PeerRoom final : public Peers {
   absl::Status loaded_;
   std::function<peer_call::Beat()> make_beat_;
   std::function<void(const std::string&)> tell_waiting_ = [](const std::string&) {};
-  std::function<void()> tell_removed_ = [] {};
-  std::atomic<bool> told_removed_{false};
   absl::Duration next_beat_ = -absl::InfiniteDuration();
   std::atomic<bool> beat_soon_{false};
   std::atomic<uint64_t> calls_{0};

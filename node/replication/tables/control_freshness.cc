@@ -17,7 +17,7 @@ namespace {
 constexpr absl::Duration kPollInterval = absl::Seconds(1);
 // A silent leader may have been replaced, so whoever leads by then is asked.
 constexpr absl::Duration kSilenceMax = absl::Milliseconds(500);
-constexpr absl::Duration kRequestTimeout = absl::Seconds(1);
+constexpr absl::Duration kRequestTimeout = absl::Seconds(10);
 
 absl::Status MayBeBehind(std::string_view reason) {
   return MakeStatus(absl::StatusCode::kUnavailable, "this node may be behind the control group: {}",
@@ -85,6 +85,11 @@ class ControlFreshness::Shared : public std::enable_shared_from_this<Shared> {
     return MayBeBehind(reason_);
   }
 
+  absl::Duration confirmed_at() const {
+    MutexLock lock(mutex_);
+    return confirmed_at_;
+  }
+
   std::vector<Done> Stop() {
     std::vector<Done> unanswered;
     MutexLock lock(mutex_);
@@ -106,11 +111,16 @@ class ControlFreshness::Shared : public std::enable_shared_from_this<Shared> {
     std::optional<raft::LogIndex> point = std::nullopt;
   };
 
+  struct ReadIndex {
+    absl::Duration asked_at;
+    raft::LogIndex index;
+  };
+
   void AskIfNeeded() {
     uint64_t request = 0;
+    const absl::Duration now = parts_.clock.SinceBoot();
     {
       MutexLock lock(mutex_);
-      const absl::Duration now = parts_.clock.SinceBoot();
       if (waiting_.empty() || waiting_.back().point) return;
       if (asking_ && now - asked_at_ < kSilenceMax) return;
       asking_ = true;
@@ -118,12 +128,12 @@ class ControlFreshness::Shared : public std::enable_shared_from_this<Shared> {
       request = ++requests_;
     }
     fresh_.Ask(kControlGroup, kRequestTimeout,
-               [self = shared_from_this(), request](const FreshRows::PointOrWhy& point) {
-                 self->OnPoint(request, point);
+               [self = shared_from_this(), request, now](const FreshRows::PointOrWhy& point) {
+                 self->OnPoint(request, now, point);
                });
   }
 
-  void OnPoint(uint64_t request, const FreshRows::PointOrWhy& point) {
+  void OnPoint(uint64_t request, absl::Duration asked_at, const FreshRows::PointOrWhy& point) {
     {
       MutexLock lock(mutex_);
       if (stopped_) return;
@@ -134,6 +144,7 @@ class ControlFreshness::Shared : public std::enable_shared_from_this<Shared> {
         return;
       }
       reason_ = *point > applied_ ? "it has entries that are not applied here yet" : kNoAnswer;
+      if (!unapplied_) unapplied_ = {asked_at, *point};
       for (Waiting& one : waiting_) {
         if (one.first_request <= request && !one.point) one.point = *point;
       }
@@ -147,11 +158,15 @@ class ControlFreshness::Shared : public std::enable_shared_from_this<Shared> {
     std::vector<std::pair<Done, absl::Status>> answers;
     {
       MutexLock lock(mutex_);
+      if (unapplied_ && unapplied_->index <= applied_) {
+        confirmed_at_ = std::max(confirmed_at_, unapplied_->asked_at);
+        unapplied_.reset();
+      }
       for (; !waiting_.empty(); waiting_.pop_front()) {
         Waiting& one = waiting_.front();
         const bool current = one.point && *one.point <= applied_;
         if (!current && parts_.clock.SinceBoot() - one.since < options_.timeout) break;
-        if (current) confirmed_at_ = one.since;
+        if (current) confirmed_at_ = std::max(confirmed_at_, one.since);
         if (!one.done) continue;
         answers.emplace_back(std::move(one.done), current ? absl::Status() : MayBeBehind(reason_));
       }
@@ -167,6 +182,8 @@ class ControlFreshness::Shared : public std::enable_shared_from_this<Shared> {
   mutable Mutex mutex_;
   std::deque<Waiting> waiting_ ABSL_GUARDED_BY(mutex_);
   raft::LogIndex applied_ ABSL_GUARDED_BY(mutex_){};
+  // The oldest one. Replacing it would keep a replica that always lags from being confirmed.
+  std::optional<ReadIndex> unapplied_ ABSL_GUARDED_BY(mutex_);
   uint64_t requests_ ABSL_GUARDED_BY(mutex_) = 0;
   bool asking_ ABSL_GUARDED_BY(mutex_) = false;
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
@@ -188,6 +205,8 @@ void ControlFreshness::Confirm(std::function<void(const absl::Status&)> done) {
 bool ControlFreshness::StartPolling() { return !shared_->polling.exchange(true); }
 
 absl::Status ControlFreshness::Check() const { return shared_->Check(); }
+
+absl::Duration ControlFreshness::confirmed_at() const { return shared_->confirmed_at(); }
 
 void ControlFreshness::OnApplied(raft::LogIndex last) { shared_->OnApplied(last); }
 

@@ -35,6 +35,9 @@ class ControlFreshness {
   // From now on Tick() confirms once a second, and Check() relies on that. False: it already did.
   bool StartPolling();
   absl::Status Check() const;
+  // The latest Clock::SinceBoot() by which all that was committed is known to be applied here. An
+  // answer counts even if it is too late for the call that asked for it.
+  absl::Duration confirmed_at() const;
 
   void OnApplied(raft::LogIndex last);
   void Tick();

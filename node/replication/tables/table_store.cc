@@ -114,6 +114,8 @@ void TableStore::ReadCurrent(ReadJob job) {
   });
 }
 
+ControlFreshness& TableStore::freshness() { return impl_->freshness; }
+
 absl::Status TableStore::CheckCurrent() const { return impl_->freshness.Check(); }
 
 TableWatch TableStore::Watch(std::string_view table, TableListener listener) {

@@ -41,6 +41,8 @@
 
 namespace holdfast::node {
 
+class ControlFreshness;
+
 class TableStore {
  public:
   struct Parts {
@@ -86,6 +88,8 @@ class TableStore {
   // is older than `staleness_max`. kUnavailable, with the reason: this node may be behind the
   // control log. While this node has no list at all, it only checks its own replica's status.
   absl::Status CheckCurrent() const;
+  // It serves all of the control group's state, not only the tables.
+  ControlFreshness& freshness();
 
   // Calls `listener` with the whole table before it returns, and then on the apply context after
   // each change, so the listener must be quick. It must not add or end a watch.

@@ -30,6 +30,7 @@ ClusterDuties::ClusterDuties(const Parts& parts, Options options)
       started_(parts.clock.Now()),
       placement_(options_.self, options_.shedding) {
   parts_.health.SetComparedClock(parts_.guard == nullptr);
+  parts_.health.SetPolicyPending(true);  // Until the first tick.
 }
 
 void ClusterDuties::Tick() {
@@ -42,7 +43,6 @@ void ClusterDuties::Tick() {
   }
   parts_.leaders.SetFallback(grace_.Update(groups, parts_.leaders, parts_.clock.SinceBoot()));
   parts_.peers.Tick();
-  if (!std::exchange(ticked_, true) && parts_.health.store_only()) parts_.queues.SetPassive(true);
   FollowPolicy(groups);
   const absl::Duration now = parts_.clock.SinceBoot();
   if (now < next_balance_) {
@@ -60,13 +60,17 @@ void ClusterDuties::Tick() {
   FollowNodes(groups);
   const LeaderFaults faults = FindFaults(groups, now);
   RequestRetries(groups, faults, now);
-  if (draining() || clock_off_ || parts_.health.store_only() || !parts_.policy.known()) {
+  // Twice in a row: after a short suspension the node is current again at once.
+  const bool is_current = parts_.health.IsCurrent();
+  const bool is_outdated = !std::exchange(was_current_, is_current) && !is_current;
+  if (draining() || clock_off_ || !parts_.policy.known() || is_outdated) {
     // Again: the first try may have failed, and others may hand a group to this node before they
     // hear that it leaves.
     HandOverLed(groups);
     return;
   }
   ChangeMembers(groups);
+  if (parts_.health.store_only()) return HandOverLed(groups);
   if (!FailOver(groups, faults, now)) Place(groups, now);
 }
 
@@ -123,41 +127,21 @@ bool ClusterDuties::FollowReplication(const std::vector<raft::GroupStatus>& grou
          {"advice", "keep both data directories; see docs/runbooks/divergent-replicas.md"}});
   }
   parts_.health.SetCommitsStuck(own.stuck);
-  if (faults.refusal != parts_.health.cannot_replicate()) {
-    parts_.health.SetCannotReplicate(faults.refusal);
+  const std::string before = parts_.health.cannot_replicate();
+  parts_.health.SetCannotReplicate(faults.refusal);
+  parts_.health.SetDivergedFrom(faults.outvoted_by);
+  const std::string refusal = parts_.health.cannot_replicate();
+  if (refusal != before) {
     parts_.peers.BeatSoon();
-    if (faults.refusal.empty()) {
+    if (refusal.empty()) {
       Log(LogLevel::kInfo, "can_replicate");
     } else {
-      Log(LogLevel::kWarn, "cannot_replicate", {{"reason", faults.refusal}});
+      Log(LogLevel::kWarn, "cannot_replicate", {{"reason", refusal}});
     }
   }
   MutexLock lock(mutex_);
   stalled_ = StalledNodes(groups, beats);
-  return !faults.refusal.empty();
-}
-
-std::set<NodeId> ClusterDuties::FindUnreachable(const std::vector<raft::GroupStatus>& groups,
-                                                absl::Duration now) {
-  const std::map<NodeId, BrokenLink> before = std::exchange(
-      broken_links_, FindBrokenLinks(options_.self, parts_.peers.peers(),
-                                     parts_.peers.beats().All(), started_since_boot_, now));
-  std::set<NodeId> unreachable;
-  for (const raft::GroupStatus& group : groups) {
-    if (group.group != kControlGroup) continue;
-    for (const NodeId voter : group.voters) {
-      // Twice in a row: a node that has just started connects to one peer before the other.
-      if (before.contains(voter) && broken_links_.contains(voter)) unreachable.insert(voter);
-    }
-  }
-  return unreachable;
-}
-
-bool ClusterDuties::IsReportedUnreachable(NodeId node) const {
-  return std::ranges::any_of(parts_.peers.peers(), [this, node](NodeId reporter) {
-    const std::optional<HeardBeat> heard = HeardLately(reporter);
-    return heard && std::ranges::count(heard->beat.fitness().unreachable(), node.value()) > 0;
-  });
+  return !refusal.empty();
 }
 
 void ClusterDuties::RequestRetries(const std::vector<raft::GroupStatus>& groups,
@@ -180,8 +164,11 @@ bool ClusterDuties::FailOver(const std::vector<raft::GroupStatus>& groups,
   }
   const std::vector<FailoverMove> moves = failover.Next(
       groups, faults,
-      [this](const raft::GroupStatus& group, bool fit_only, const std::set<NodeId>& among) {
-        return BestFollower(group, fit_only, among);
+      [&](const raft::GroupStatus& group, bool fit_only, const std::set<NodeId>& among) {
+        const NodeId best = BestFollower(group, fit_only, among);
+        // Every node needs the control group's log, and its leader needs to deliver nothing.
+        const bool must_move = group.group == kControlGroup && !faults.unreachable.empty();
+        return best == NodeId{} && must_move ? FullyConnectedFollower(group) : best;
       },
       now);
   {
@@ -201,9 +188,7 @@ void ClusterDuties::FollowPolicy(const std::vector<raft::GroupStatus>& groups) {
   const bool none = parts_.policy.Current()->version() == 0;
   const bool to_seed = none && !options_.seed_policy_text.empty();
   const bool begun = HasBegun();
-  // Domains may have been added while this node was down. Their mail must not follow other routes.
-  const bool known = begun && (!none || (!to_seed && HasNoPolicy(groups))) &&
-                     (parts_.policy.known() || options_.knows_hosted_domains());
+  const bool known = begun && (!none || (!to_seed && HasNoPolicy(groups)));
   parts_.policy_holder.SetKnown(known);
   parts_.health.SetPolicyPending(!known);
   if (begun && to_seed && !clock_off_) SeedPolicy();
@@ -313,7 +298,6 @@ absl::Time ClusterDuties::SystemTime() const {
 void ClusterDuties::FollowClock(bool off) {
   if (std::exchange(clock_off_, off) == off) return;
   parts_.host.SetMayCampaign(!off && !draining());
-  parts_.queues.SetPassive(off || parts_.health.store_only());
 }
 
 void ClusterDuties::Place(std::vector<raft::GroupStatus> groups, absl::Duration now) {
@@ -351,11 +335,6 @@ void ClusterDuties::Place(std::vector<raft::GroupStatus> groups, absl::Duration 
 }
 
 void ClusterDuties::SetNodes(std::vector<NodeRow> nodes, uint64_t version) {
-  for (const NodeRow& row : nodes) {
-    if (row.node != options_.self || !row.removed) continue;
-    parts_.health.SetRemoved();
-    Log(LogLevel::kWarn, "removed_from_cluster", {{"advice", "stop this node"}});
-  }
   MutexLock lock(mutex_);
   nodes_ = std::move(nodes);
   nodes_version_ = version;
@@ -554,13 +533,14 @@ void ClusterDuties::HandOverLed(const std::vector<raft::GroupStatus>& groups) {
   for (const raft::GroupStatus& group : groups) {
     if (group.role != raft::Role::kLeader || group.handing_over) continue;
     const bool leaves = draining() || clock_off_ || parts_.health.store_only();
+    if (group.group == kControlGroup && !draining() && !clock_off_ && BridgesBrokenLink()) continue;
     const NodeId target = BestFollower(group, /*willing_only=*/!leaves);
     if (target == NodeId{}) continue;
     HandOver(group.group, target,
              draining()   ? "this node is draining"
              : clock_off_ ? "this node's clock is off"
              : leaves     ? "this node is store-only"
-                          : "this node has not received the cluster's policy");
+                          : "this node has not received the cluster's current policy");
   }
 }
 

@@ -1,9 +1,9 @@
 // node/runtime/cluster/cluster_duties.h
 // ClusterDuties is what a node does because it is one of several: it keeps the table of leaders
 // current, tells peers how it is, places leaders (LeaderPlacement), hands all of them over when it
-// stops, is drained, doubts its clock, has not got the cluster's policy or cannot do a leader's
-// work (PartialFailover), raises a new cluster to the feature level at which it begins, and seeds
-// its policy then. A node that is alone does the same, with nobody to talk to.
+// stops, is drained, doubts its clock, has not got the cluster's current policy or cannot do a
+// leader's work (PartialFailover), raises a new cluster to the feature level at which it begins,
+// and seeds its policy then. A node that is alone does the same, with nobody to talk to.
 //
 // Threads:  Tick() in the timers context; HandOverAll() and LeadsAnything() from another thread.
 //           MakeBeat(): any.
@@ -69,8 +69,6 @@ class ClusterDuties {
     // `on_begun` hears, in the timers context, that there is nothing left to agree.
     uint32_t first_level = kFirstFeatureLevel;
     std::function<void()> on_begun = [] {};
-    // Whether this node's hosted domains are current. Asked after a start, until they are.
-    std::function<bool()> knows_hosted_domains = [] { return true; };
   };
 
   ClusterDuties(const Parts& parts, Options options);
@@ -126,6 +124,10 @@ class ClusterDuties {
                                    absl::Duration now);
   // Another node that is heard says that its link with `node` is broken.
   bool IsReportedUnreachable(NodeId node) const;
+  // A link between two other nodes is broken, and this node reaches both.
+  bool BridgesBrokenLink() const;
+  // A follower that reaches all nodes, even if it is store-only or overloaded; 0: there is none.
+  NodeId FullyConnectedFollower(const raft::GroupStatus& group) const;
   // Asks the leaders of PartialFailover::NoteDeparted()'s groups to retry, by the next heartbeat.
   void RequestRetries(const std::vector<raft::GroupStatus>& groups, const LeaderFaults& faults,
                       absl::Duration now);
@@ -164,7 +166,7 @@ class ClusterDuties {
   const absl::Time started_;
   std::atomic<bool> draining_{false};
   std::atomic<bool> beginning_{false};
-  bool ticked_ = false;
+  bool was_current_ = true;  // At the last look.
   bool begun_ = false;
   uint32_t seed_judged_at_ = 0;  // The level; 0: never.
   bool seed_is_usable_ = false;

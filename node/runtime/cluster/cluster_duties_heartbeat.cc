@@ -79,7 +79,9 @@ peer_call::Beat ClusterDuties::MakeBeat() const {
   beat.set_attempts_running(
       static_cast<uint32_t>(std::max<int64_t>(parts_.metrics.attempts_running.value(), 0)));
   beat.set_policy_version(parts_.policy.Current()->version());
+  const bool bridges = BridgesBrokenLink();
   for (const raft::GroupStatus& status : parts_.groups.Statuses()) {
+    if (bridges) beat.add_leaders(status.leader.value());
     if (!status.leading) continue;
     peer_call::LedGroup& group = *beat.add_groups();
     group.set_group(status.group.value());

@@ -55,7 +55,8 @@ void FillFromBeat(const peer_call::Beat& beat, admin::ClusterNode* node) {
   // With the others, a node also sets `recovering`, for builds that do not know them.
   node->set_recovering(beat.fitness().recovering() && beat.fitness().cannot_lead().empty() &&
                        beat.fitness().unreachable().empty() && !beat.store_only() &&
-                       !beat.fitness().cannot_replicate() && !beat.fitness().stall_backoff());
+                       !beat.fitness().cannot_replicate() && !beat.fitness().stall_backoff() &&
+                       !beat.fitness().not_current());
   node->set_store_only(beat.store_only());
   node->set_store_damaged(beat.fitness().store_damaged());
   node->set_admin_port(beat.admin_port());
@@ -166,6 +167,18 @@ const peer_call::LedGroup* LedBy(const ClusterFacts& facts, NodeId leader, Group
   return nullptr;
 }
 
+// A leader behind a broken link is known only to the nodes that reach both.
+NodeId KnownLeaderOf(const ClusterFacts& facts, const raft::GroupStatus& status) {
+  if (status.leader != NodeId{}) return status.leader;
+  const auto number = static_cast<int>(status.group.value());
+  for (const auto& [peer, beat] : BeatsSince(facts.heard, facts.nodes, facts.now - kSilentAfter)) {
+    if (number < beat->leaders_size() &&
+        std::ranges::count(facts.own.fitness().unreachable(), beat->leaders(number)) > 0)
+      return NodeId{beat->leaders(number)};
+  }
+  return NodeId{};
+}
+
 size_t GroupsWithVoter(NodeId node, const std::vector<raft::GroupStatus>& groups) {
   return static_cast<size_t>(std::ranges::count_if(
       groups, [node](const auto& one) { return std::ranges::count(one.voters, node) > 0; }));
@@ -236,7 +249,7 @@ void FillClusterStatus(const ClusterFacts& facts, admin::ClusterStatusResponse* 
   for (const raft::GroupStatus& status : facts.groups) {
     admin::ClusterGroup& group = *response->add_groups();
     group.set_group(status.group.value());
-    group.set_leader_node_id(status.leader.value());
+    group.set_leader_node_id(KnownLeaderOf(facts, status).value());
     std::vector<NodeId> homes = status.voters;
     for (const admin::ClusterNode& node : response->nodes()) {
       if (node.store_only()) std::erase(homes, NodeId{node.node_id()});

@@ -85,8 +85,7 @@ ReplicationFaults FindReplicationFaults(NodeId self, const std::vector<NodeId>& 
     return group.leader == NodeId{} || faults.diverged.contains(group.leader);
   });
   if (!faults.diverged.empty() && leaderless) {
-    faults.refusal = format("no quorum: the history of this node differs from that of node {}",
-                            faults.diverged.begin()->first.value());
+    faults.outvoted_by = faults.diverged.begin()->first;
   } else if (own.resigned) {
     faults.refusal = "this node cannot commit mail";
   } else if (std::ranges::none_of(groups, &raft::GroupStatus::leading) &&

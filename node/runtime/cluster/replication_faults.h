@@ -37,6 +37,8 @@ std::set<NodeId> DivergedFrom(NodeId node, const std::vector<NodeId>& members,
 struct ReplicationFaults {
   // Why this node refuses mail and should lead nothing; empty if there is no reason.
   std::string refusal;
+  // See NodeFacts::diverged_from.
+  NodeId outvoted_by;
   // Only current members.
   raft::Divergences diverged;
 };

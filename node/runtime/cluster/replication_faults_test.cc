@@ -49,9 +49,9 @@ TEST_F(ReplicationFaultsTest, ANodeIsStalledByItsOwnReportOrByALeaders) {
 TEST_F(ReplicationFaultsTest, OnlyTheDivergentSideWithoutALeaderRefusesMail) {
   third_.mutable_fitness()->add_diverged(1);
   EXPECT_TRUE(Find().diverged.contains(NodeId{3}));
-  EXPECT_EQ(Find().refusal, "");
+  EXPECT_EQ(Find().outvoted_by, NodeId{});
   groups_[0].leader = NodeId{};
-  EXPECT_EQ(Find().refusal, "no quorum: the history of this node differs from that of node 3");
+  EXPECT_EQ(Find().outvoted_by, NodeId{3});
 }
 
 TEST_F(ReplicationFaultsTest, ADivergenceEndsWhenThePeerLeavesTheCluster) {

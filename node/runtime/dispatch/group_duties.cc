@@ -163,12 +163,6 @@ void GroupDuties::Drain() {
   scheduler_.SetPaused(true);
 }
 
-void GroupDuties::SetPassive(bool passive) {
-  if (std::exchange(passive_, passive) == passive || !leads_) return;
-  if (passive) parts_.runner.AbortShortOfDot(group_);
-  RunScheduler();
-}
-
 void GroupDuties::HandOver(NodeId target) {
   if (!leads_ || hand_over_) return;
   hand_over_ = HandingOver{target, parts_.clock.SinceBoot(), false};
@@ -214,11 +208,17 @@ std::vector<uint64_t> GroupDuties::UnderWay(uint64_t boot_id,
 
 void GroupDuties::Tick() {
   recorder_->Tick();
-  if (parts_.policy.known()) noted_.Tick(GroupReader(*rows_));
+  // The policy says how long a recipient's copy is kept.
+  if (parts_.policy.known() && parts_.health.IsCurrent()) noted_.Tick(GroupReader(*rows_));
   if (!leads_) return;
   FollowHandOver();
   const absl::Duration now = parts_.clock.SinceBoot();
-  if (IsPassive() || !parts_.policy.known()) return;
+  const bool is_passive = IsPassive();
+  if (!std::exchange(was_passive_, is_passive) && is_passive) {
+    scheduler_.SetPaused(true);
+    parts_.runner.AbortShortOfDot(group_);
+  }
+  if (is_passive) return;
   if (now >= next_sweep_) {
     next_sweep_ = now + kSweepInterval;
     in_doubt_.Sweep(GroupReader(*rows_));

@@ -125,10 +125,6 @@ class GroupDuties {
   void Tick();
   // No new attempts from now on.
   void Drain();
-  // For a store-only node, and one whose clock is off: no attempts, nothing is
-  // settled or abandoned. Outcomes of attempts past their dot are recorded all the same, for
-  // without them mail would be repeated.
-  void SetPassive(bool passive);
   // Cuts attempts short of their dot, waits for that a moment, and transfers leadership to
   // `target`. What comes of it shows in leads(); if nothing does, attempts go on after
   // hand_over_wait.
@@ -198,11 +194,11 @@ class GroupDuties {
   void EndGrant(const queue::UnitKey& key, uint64_t attempt_id, queue::AttemptEnded::Kind kind,
                 std::string text);
   void LetNextSuspectIn(uint64_t attempt_id);
-  bool IsPassive() const { return passive_ || !parts_.health.has_compared_clock(); }
+  // No attempt starts, and nothing is settled or abandoned. Outcomes of attempts past their dot are
+  // recorded all the same, for without them mail would be repeated.
+  bool IsPassive() const { return !parts_.health.MayDeliver(); }
   // This node leads, and will for a while.
-  bool MayAttempt() const {
-    return leads_ && !hand_over_ && !draining_ && !IsPassive() && parts_.policy.known();
-  }
+  bool MayAttempt() const { return leads_ && !hand_over_ && !draining_ && !IsPassive(); }
   // `task` was granted in this leadership: what other leaders did meanwhile it can't know.
   bool IsOurs(const AttemptTask& task) const { return leads_ && task.leadership == leadership_; }
   bool MayStart(const AttemptTask& task) const { return MayAttempt() && IsOurs(task); }
@@ -252,7 +248,7 @@ class GroupDuties {
   uint64_t leadership_ = 0;  // How many this life has seen begin.
   bool draining_ = false;
   bool waking_ = false;
-  bool passive_ = false;
+  bool was_passive_ = false;  // At the last tick.
   uint64_t policy_version_ = 0;
   // When they were looked at last, with the count of changes to limits.
   std::pair<std::shared_ptr<const Pauses>, uint64_t> pauses_;

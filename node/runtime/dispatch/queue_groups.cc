@@ -227,12 +227,6 @@ void QueueGroups::RetryUnreached(GroupId group) {
   parts_.apply.Post([duties = duties_[Place(group)].get()] { duties->RetryUnreached(); });
 }
 
-void QueueGroups::SetPassive(bool passive) {
-  parts_.apply.Post([this, passive] {
-    for (const auto& duties : duties_) duties->SetPassive(passive);
-  });
-}
-
 void QueueGroups::Drain() {
   parts_.apply.Post([this] {
     for (const auto& duties : duties_) duties->Drain();

@@ -3,9 +3,9 @@
 // (GroupDuties), and their shared state: the attempts, their bounds, and the node's shares of
 // destination limits.
 //
-// Threads:  owned by the apply context. size(), boot_id(), HandOver(), SetPassive(),
-//           RetryUnreached(), Drain(), AskIdle(), Serve(), attempts_running() and the calls made by
-//           attempts may come from other threads.
+// Threads:  owned by the apply context. size(), boot_id(), HandOver(), RetryUnreached(), Drain(),
+//           AskIdle(), Serve(), attempts_running() and the calls made by attempts may come from
+//           other threads.
 // Lifetime: everything in Parts outlives Close(), which is called after all threads have stopped
 //           and before the io contexts are destroyed. It destroys the members that have timers or
 //           callbacks there. Attempts left in the io contexts still point to gates and shares, so
@@ -108,7 +108,6 @@ class QueueGroups final : public IntentRecorder {
   // See GroupDuties.
   void HandOver(GroupId group, NodeId target);
   void RetryUnreached(GroupId group);
-  void SetPassive(bool passive);
   // Starts no new attempts. Attempts that have not sent their final dot end as not sent.
   void Drain();
   // Blocks, and returns whether no attempt is running or waiting to be recorded. Also false on

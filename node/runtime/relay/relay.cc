@@ -134,16 +134,20 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
                                state.policy, queues_, edges.guard},
           ClusterDuties::Options{settings.node_id, settings.hostname, options.seed_policy_text,
                                  settings.policy_file, SheddingOptionsOf(settings),
-                                 options.first_level, options.on_begun,
-                                 [this, &state] {
-                                   return state.policy.Current()->hosted_domains()->empty() ||
-                                          tables_.CheckCurrent().ok();
-                                 }})),
+                                 options.first_level, options.on_begun})),
       rebuilds_(std::make_unique<RebuildDuties>(
-          RebuildDuties::Parts{env_, edges.host, *cluster_, options.mutation})) {
+          RebuildDuties::Parts{env_, edges.host, *cluster_, options.mutation})),
+      membership_(std::make_unique<MembershipWatch>(
+          MembershipWatch::Parts{env_, tables_.freshness(),
+                                 edges.guard != nullptr ? edges.guard->system() : edges.clock,
+                                 [this] { return cluster_->nodes(); },
+                                 [this] { return gate_->Evidence(); }},
+          MembershipWatch::Options{settings.timing.election_min, options.recovered_members,
+                                   options.store_exclusion})) {
   duties_.AddTicked("proposals", edges.timers, groups_);
   duties_.AddTicked("tables", edges.timers, tables_);
   duties_.AddTicked("duplicate_checks", edges.timers, *replays_);
+  duties_.AddTicked("membership", edges.timers, *membership_);
   duties_.AddTicked("cluster", edges.timers, *cluster_);
   AddPostdatedRetries(env_);
   AddFullDiskDuty(env_, edges.host);
@@ -165,6 +169,7 @@ absl::Status Relay::Load() {
 }
 
 void Relay::Serve(PeerGate& gate) {
+  gate_ = &gate;
   ServeGroups(groups_, proposals_, gate);
   queues_.Serve(gate);
   gate.Serve(peer_call::Request::kDidYouSee,
@@ -199,6 +204,7 @@ void Relay::Serve(PeerGate& gate) {
 
 peer_call::Beat Relay::MakeBeat() const {
   peer_call::Beat beat = cluster_->MakeBeat();
+  membership_->AddToBeat(&beat);
   replays_->AddToBeat(beat);
   queues_.AddToBeat(&beat);
   return beat;
@@ -215,6 +221,7 @@ void Relay::End() { groups_.End(); }
 void Relay::Close() {
   groups_.End();
   submit_.Close();
+  membership_.reset();
   rebuilds_.reset();
   cluster_.reset();
   announcer_.reset();

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "base/clock.h"
@@ -40,6 +41,7 @@
 #include "node/replication/tables/table_store.h"
 #include "node/runtime/cluster/cluster_duties.h"
 #include "node/runtime/cluster/control_machine.h"
+#include "node/runtime/cluster/membership_watch.h"
 #include "node/runtime/dispatch/applied_batch.h"
 #include "node/runtime/dispatch/attempt_notes.h"
 #include "node/runtime/dispatch/queue_groups.h"
@@ -84,6 +86,9 @@ struct RelayOptions {
   std::string seed_policy_text;
   uint32_t first_level = kFirstFeatureLevel;
   std::function<void()> on_begun = [] {};
+  // See MembershipWatch::Options.
+  std::set<NodeId> recovered_members;
+  std::function<void(const Exclusion&)> store_exclusion = [](const Exclusion&) {};
   NodeMutation mutation = NodeMutation::kNone;
   TableStore::Options tables;
   Context* table_reads = nullptr;  // See TableStore::Parts::reads.
@@ -146,6 +151,8 @@ class Relay {
   std::unique_ptr<ActionAnnouncer> announcer_;
   std::unique_ptr<ClusterDuties> cluster_;
   std::unique_ptr<RebuildDuties> rebuilds_;
+  PeerGate* gate_ = nullptr;  // From Serve() on.
+  std::unique_ptr<MembershipWatch> membership_;
 };
 
 }  // namespace holdfast::node

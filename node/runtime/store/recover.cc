@@ -52,7 +52,8 @@ struct Survivor {
   std::set<NodeId> others;
   // Removed from the cluster, but still listed in a group. May include this node.
   std::set<NodeId> removed;
-  bool sole_voter = true;  // Of every group already.
+  std::set<NodeId> recovered;  // Members on which the cluster was recovered already.
+  bool sole_voter = true;      // Of every group already.
 };
 
 absl::StatusOr<Replica> ReadReplica(const raft::Store& store, GroupId group) {
@@ -151,6 +152,12 @@ void Show(const Survivor& survivor, std::ostream& out) {
 }
 
 void WarnOfRemoved(const Survivor& survivor, std::ostream& out) {
+  for (const NodeId node : survivor.recovered) {
+    out << format(
+        "WARNING: the cluster was already recovered on node {}, so this data is out of date.\n"
+        "If that node still runs, do not recover.\n",
+        node.value());
+  }
   for (const NodeId node : survivor.removed) {
     out << (node == survivor.identity.node ? format("WARNING: this node ({}) was removed from the "
                                                     "cluster, so its data is out of date.\n"
@@ -207,11 +214,14 @@ absl::Status Recover(const NodeSettings& settings, const Survivor& survivor, con
     HOLDFAST_ASSIGN_OR_RETURN(std::string bytes, RemoveCommand(node, clock.Now()));
     commands.push_back(std::move(bytes));
   }
-  record->incarnation = raft::NewClusterId();
+  const std::string former = std::exchange(record->incarnation, raft::NewClusterId());
   *incarnation = record->incarnation;
   HOLDFAST_RETURN_IF_ERROR(SaveFormedRecord(settings.data_dir, *record));
-  return raft::MakeSoleVoter(NodeStoreOptions(settings, clock), {{kControlGroup, commands}})
-      .status();
+  HOLDFAST_RETURN_IF_ERROR(
+      raft::MakeSoleVoter(NodeStoreOptions(settings, clock), {{kControlGroup, commands}}).status());
+  // Last, because it fences the old nodes. Without it they still learn that they were removed.
+  RecordRecovery(settings.data_dir, former).IgnoreError();
+  return absl::OkStatus();
 }
 
 bool Confirm(const Survivor& survivor, const RecoverOptions& options,
@@ -223,10 +233,10 @@ bool Confirm(const Survivor& survivor, const RecoverOptions& options,
       "after LAST ENTRY above in each group. Their senders got a 250 and will not resend them.\n"
       "POSSIBLY DELIVERED TWICE: mail that the other nodes delivered without this node's "
       "knowledge.\n"
-      "The data directories of nodes {2} must never be used again. If they are readable, export\n"
-      "their mail with `holdfastd salvage` first. Then empty them, and let the nodes\n"
-      "join under new ids. If a quorum (majority) of the old nodes can still be started, stop "
-      "here.\n",
+      "Keep the data directories of nodes {2}: `holdfastd salvage` exports their mail. Those "
+      "nodes\n"
+      "stop accepting and delivering mail when they reach this one, but not before.\n"
+      "If a quorum (majority) of the old nodes can still be started, stop here.\n",
       survivor.identity.node.value(), id, NodesText(survivor.others));
   if (!options.yes_accept_loss.empty()) {
     if (options.yes_accept_loss == id) return true;
@@ -277,6 +287,11 @@ absl::StatusOr<Survivor> Look(const NodeSettings& settings, const Clock& clock) 
   }
   HOLDFAST_ASSIGN_OR_RETURN(const bool removed, HasRemovedFile(settings.data_dir));
   if (removed) survivor.removed.insert(settings.node_id);
+  // Recover() reports a missing or damaged record.
+  if (const auto record = ReadFormingRecord(settings.data_dir).value_or(std::nullopt)) {
+    HOLDFAST_ASSIGN_OR_RETURN(survivor.recovered,
+                              ReadRecoveredMembers(settings.data_dir, record->incarnation));
+  }
   return survivor;
 }
 
@@ -363,9 +378,9 @@ int RunRecover(const NodeSettings& settings, const RecoverOptions& options,
     return Fail(streams, status);
   }
   streams.out << format(
-      "Done: incarnation {} of the cluster begins with this node. Start it; then let other nodes "
-      "join\n"
-      "under new ids and with empty directories: see docs/runbooks/lost-majority.md\n",
+      "Done: incarnation {} of the cluster begins with this node. Start it; then add nodes with "
+      "new\n"
+      "ids, and keep the old data directories: see docs/runbooks/lost-majority.md\n",
       incarnation.substr(0, 8));
   return kDone;
 }

@@ -93,7 +93,7 @@ TEST_F(RecoverTest, ShowsWhatItHasAndChangesNothing) {
 TEST_F(RecoverTest, WarnsThatThisNodeWasRemoved) {
   EXPECT_EQ(Run({}), 0);
   EXPECT_EQ(out_.str().find("WARNING"), std::string::npos) << out_.str();
-  ASSERT_TRUE(WriteRemovedFile(settings_.data_dir).ok());
+  ASSERT_TRUE(WriteExclusion(settings_.data_dir, "", {.removed = true}).ok());
   EXPECT_EQ(Run({}), 0);
   EXPECT_NE(out_.str().find("WARNING: this node (1) was removed"), std::string::npos) << out_.str();
 }

@@ -34,6 +34,7 @@ OTHER_KINDS = {
         "domain_check acme_fails fallback_in_use no_quorum address_login_refused address_family_fails",
     "the command lists mail about which a person must decide":
         "held_mail mail_in_doubt dead_letters copies_evicted quarantine mail_expires provider_mail_held",
+    "a person must choose a side; fencing.py follows the runbook for each": "cluster_split",
     "a person must decide whether the mail is expected": "user_at_limit client_at_limit",
     "the command needs a new certificate": "node_certificate certificate_expires",
     "rebuild.py runs `node rebuild`, and tests/e2e/remote `cluster replace`": "store_unusable",

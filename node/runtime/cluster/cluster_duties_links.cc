@@ -1,0 +1,59 @@
+// The part of ClusterDuties that finds broken links between nodes.
+#include <algorithm>
+#include <utility>
+
+#include "node/runtime/cluster/cluster_duties.h"
+
+namespace holdfast::node {
+
+std::set<NodeId> ClusterDuties::FindUnreachable(const std::vector<raft::GroupStatus>& groups,
+                                                absl::Duration now) {
+  const std::map<NodeId, BrokenLink> before = std::exchange(
+      broken_links_, FindBrokenLinks(options_.self, parts_.peers.peers(),
+                                     parts_.peers.beats().All(), started_since_boot_, now));
+  std::set<NodeId> unreachable;
+  for (const raft::GroupStatus& group : groups) {
+    if (group.group != kControlGroup) continue;
+    for (const NodeId voter : group.voters) {
+      // Twice in a row: a node that has just started connects to one peer before the other.
+      if (before.contains(voter) && broken_links_.contains(voter)) unreachable.insert(voter);
+    }
+  }
+  return unreachable;
+}
+
+bool ClusterDuties::IsReportedUnreachable(NodeId node) const {
+  return std::ranges::any_of(parts_.peers.peers(), [this, node](NodeId reporter) {
+    const std::optional<HeardBeat> heard = HeardLately(reporter);
+    return heard && std::ranges::count(heard->beat.fitness().unreachable(), node.value()) > 0;
+  });
+}
+
+bool ClusterDuties::BridgesBrokenLink() const {
+  if (MutexLock lock(mutex_); !unreachable_.empty()) return false;
+  return !IsReportedUnreachable(options_.self) &&
+         std::ranges::any_of(parts_.peers.peers(),
+                             [this](NodeId peer) { return IsReportedUnreachable(peer); });
+}
+
+NodeId ClusterDuties::FullyConnectedFollower(const raft::GroupStatus& group) const {
+  const std::set<NodeId> removed = RemovedNodes(nodes());
+  NodeId found;
+  for (const auto& [node, member] : group.members) {
+    const std::optional<HeardBeat> heard = HeardLately(node);
+    if (!heard || !member.active || member.learner || member.stalled || removed.contains(node))
+      continue;
+    const peer_call::Beat& beat = heard->beat;
+    const peer_call::Fitness& fitness = beat.fitness();
+    if (!fitness.unreachable().empty() || broken_links_.contains(node) ||
+        IsReportedUnreachable(node))
+      continue;
+    // These would hand the group back.
+    if (beat.draining() || fitness.clock_off() || fitness.cannot_replicate()) continue;
+    if (!beat.store_only()) return node;
+    if (beat.feature_level_max() >= LevelOf(Feature::kStoreOnlyControlLeader)) found = node;
+  }
+  return found;
+}
+
+}  // namespace holdfast::node
