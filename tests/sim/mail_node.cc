@@ -43,7 +43,11 @@ class MailNode::Watched final : public raft::StateMachine {
     }
     return verdict;
   }
-  void OnCommitted(raft::LogIndex last) override { machine_.OnCommitted(last); }
+  void OnCommitted(raft::LogIndex last) override {
+    machine_.OnCommitted(last);
+    if (group_ == kControlGroup)
+      inside_.cluster_.policies->OnApplied(inside_.policy_version(), node_.shared().loop.now());
+  }
   void OnLeaderChange(bool leader, raft::Term term) override {
     node_.shared().trace.Note(leader ? "leads" : "led", {node_.id().value(), group_.value(), term});
     if (leader && !node_.dying()) {
@@ -114,6 +118,8 @@ class MailNode::WatchedFence final : public node::IntentRecorder {
     return [this, life = node_.life(), group = task.group,
             done = std::move(done)](const absl::Status& status) {
       if (status.ok() && node_.life() == life && !node_.dying()) {
+        // The attempt may have begun before a pause.
+        inside_.CheckPolicy("sends a final dot", inside_.started_at_);
         const std::optional<raft::GroupStatus> now = node_.host().Status(group);
         cluster_.checker.OnFenceOpens(node_.id(), group,
                                       now && now->leading ? now->term : raft::Term{},
@@ -173,12 +179,16 @@ class MailNode::SimPeers final : public node::Peers {
   const node::PeerBook& book() const { return book_; }
   const node::BeatTable& beats() const override { return beats_; }
   void Tick() override {
-    if (node_.clock().SinceBoot() < next_beat_) return;
+    if (ended_ || node_.clock().SinceBoot() < next_beat_) return;
     next_beat_ = node_.clock().SinceBoot() + absl::Seconds(1);
     peer_call::Request question;
     *question.mutable_beat() = make_beat_();
+    const std::string bytes = node::EncodeRequest(std::move(question));
     for (const NodeId peer : peers()) {
-      Call(peer, question, absl::Seconds(3), [](const absl::StatusOr<peer_call::Answer>&) {});
+      node_.wire().Call(peer, bytes, absl::Seconds(3),
+                        [this, peer, sent = node_.clock().SinceBoot()](const auto& answer) {
+                          if (!ended_) beats_.OnSent(peer, answer.ok(), sent);
+                        });
     }
   }
 
@@ -479,8 +489,33 @@ void MailNode::SetFreeBytes(uint64_t bytes) {
 
 void MailNode::Tick() {
   CheckBounds();
+  resumed_at_ = ResumedAt();
+  ticked_at_ = node_.shared().loop.now();
   relay_->env().duties.Tick();
+  if (cluster_.mutation == node::NodeMutation::kNoFencing) state_.health.SetMembership({}, clock_);
+  if (!ready() && state_.health.MayDeliver()) CheckPolicy("may start attempts", resumed_at_);
   WakeIo();
+}
+
+bool MailNode::ready() const {
+  if (!state_.health.MayAccept().ok()) return false;
+  CheckPolicy("accepts mail", ResumedAt());
+  return true;
+}
+
+absl::Duration MailNode::ResumedAt() const {
+  const absl::Duration now = node_.shared().loop.now();
+  return now - ticked_at_ > PolicyChecker::SuspensionMin(cluster_.timing.election_min)
+             ? now
+             : resumed_at_;
+}
+
+void MailNode::CheckPolicy(const char* acts, absl::Duration known_at) const {
+  const absl::Duration now = node_.shared().loop.now();
+  known_at = std::max(known_at, now - PolicyChecker::AgeMax(cluster_.timing.election_min));
+  if (const std::string fault = cluster_.policies->Check(policy_version(), known_at, now);
+      !fault.empty())
+    node_.shared().checker.Fail(format("node {} {} {}", node_.id().value(), acts, fault));
 }
 
 void MailNode::End() {

@@ -36,6 +36,7 @@
 #include "tests/sim/host_node.h"
 #include "tests/sim/mail_checker.h"
 #include "tests/sim/mail_remotes.h"
+#include "tests/sim/policy_checker.h"
 
 namespace holdfast::raft_test {
 
@@ -73,6 +74,7 @@ struct MailCluster {
       [](HostNode&, const absl::Status&) {};
   // An attempt wants its intent recorded.
   std::function<void(HostNode& node, GroupId group)> on_intent = [](HostNode&, GroupId) {};
+  std::shared_ptr<PolicyChecker> policies = std::make_shared<PolicyChecker>();
 };
 
 // A new directory for MailCluster::notes_directory, which the caller removes.
@@ -98,8 +100,8 @@ class MailNode final : public NodeInside {
 
   // The clock that the relay uses.
   const Clock& clock() const { return clock_; }
-  // It takes mail.
-  bool ready() const { return state_.health.MayAccept().ok(); }
+  // It takes mail. Fails the seed if it does so under an outdated policy.
+  bool ready() const;
   // One message, from beginning to end; `done` is not called when the life ends before.
   void Submit(std::shared_ptr<const smtp::Envelope> envelope,
               std::vector<std::shared_ptr<const std::string>> pieces, smtp::FinalFacts facts,
@@ -155,6 +157,10 @@ class MailNode final : public NodeInside {
   class SimPeers;
 
   void CheckBounds();
+  // The node `acts` now, so it must have every policy that was in effect anywhere at `known_at`.
+  void CheckPolicy(const char* acts, absl::Duration known_at) const;
+  // The start of this life, or the end of its last long pause.
+  absl::Duration ResumedAt() const;
   void MakeVerifier();
   void OnForeignLevel();
   node::RelayEdges Edges(Random luck);
@@ -166,6 +172,9 @@ class MailNode final : public NodeInside {
   const node::NodeSettings settings_;
   node::GuardedClock guard_;
   const Clock& clock_;  // `guard_`, unless a mutation removes it.
+  const absl::Duration started_at_ = node_.shared().loop.now();
+  absl::Duration resumed_at_ = started_at_;
+  absl::Duration ticked_at_ = started_at_;
   bool ended_ = false;
   bool may_begin_ = true;
   bool meets_foreign_ = false;  // It applies nothing more.

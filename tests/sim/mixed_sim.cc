@@ -263,11 +263,22 @@ class MixedSim final : DefaultCluster {
       ++counts_["crashes"];
       mixed_.OnCrash();
       node->Crash();
+      ChangePolicySoon();
       return loop_.After(absl::Seconds(90) * rng_.Unit(),
                          [this, node = node.get(), skipped = skipped_] {
                            if (skipped == skipped_) node->Start();
                          });
     }
+  }
+
+  // While a node is down. Only a comment changes, which MailNode's check of versions sees too.
+  void ChangePolicySoon() {
+    loop_.After(absl::Seconds(40) * rng_.Unit(), [this] {
+      HostNode& node = *nodes_[rng_.Below(kMixedNodes)];
+      if (!node.running()) return;
+      Inside(node).ApplyPolicy(
+          format("{}{}\n# {}\n", MixedPolicy(), options_.more_policy, ++counts_["policy changes"]));
+    });
   }
 
   void OnEvent(const queue::Event& event) {

@@ -35,7 +35,8 @@ TEST_P(NodeMutationTest, IsFoundBySeeds) {
   options.light_load = GetParam().first_seed == kLevels;
   options.only_resets = options.mutation == NodeMutation::kSettleWithinLease;
   options.heals = options.mutation != NodeMutation::kSkipForeign && !options.only_resets;
-  options.rebuilds = options.mutation >= NodeMutation::kClearByQuorum;
+  options.rebuilds = options.mutation >= NodeMutation::kClearByQuorum &&
+                     options.mutation <= NodeMutation::kRebuildUnasked;
   if (options.mutation == NodeMutation::kClearByQuorum) options.nodes = 5;
   std::string error;
   const uint64_t end = GetParam().first_seed + GetParam().seeds_max;
@@ -72,6 +73,9 @@ INSTANTIATE_TEST_SUITE_P(
         NodeBug{NodeMutation::kNone, "ToleranceCountsVotes", 30, 1, PartialKind::kPromiseByVotes},
         NodeBug{NodeMutation::kNoForwarding, "NoForwarding", 20, 1, PartialKind::kLinkCut},
         NodeBug{NodeMutation::kNoRouteProbe, "NoRouteProbe", 5, 1, PartialKind::kNoOutbound},
+        NodeBug{NodeMutation::kNoFencing, "NoFencing", 10, 1, PartialKind::kPolicyWhileAway},
+        NodeBug{NodeMutation::kControlNotBridged, "ControlNotBridged", 10, 1,
+                PartialKind::kPolicyBehindLink},
         NodeBug{NodeMutation::kFollowClockJumps, "FollowClockJumps", 5, 1,
                 PartialKind::kClockJump}),
     [](const testing::TestParamInfo<NodeBug>& bug) { return std::string(bug.param.name); });

@@ -39,10 +39,12 @@ NodeSimOptions WithRebuildsBySeed(NodeSimOptions options) {
 // By the last digits of the seed, so that no seed of seeds.txt is affected.
 PartialKind PartialKindOf(const NodeSimOptions& options) {
   if (options.partial) return *options.partial;
-  if (options.seed >= NodeSimOptions::kPartialFromSeed && options.seed % 50 == 49)
-    return PartialKind::kPromise;
-  const bool drawn = options.seed >= NodeSimOptions::kPartialFromSeed && options.seed % 10 == 6;
-  return static_cast<PartialKind>(drawn ? 1 + options.seed / 10 % (kPartialKinds - 1) : 0);
+  if (options.seed < NodeSimOptions::kPartialFromSeed) return PartialKind::kNone;
+  if (options.seed % 50 == 49) return PartialKind::kPromise;
+  if (options.seed % 20 == 8) return PartialKind::kPolicyBehindLink;
+  if (options.seed % 20 == 18) return PartialKind::kPolicyWhileAway;
+  constexpr auto kFirstKinds = static_cast<uint64_t>(PartialKind::kReceiverDown);
+  return static_cast<PartialKind>(options.seed % 10 == 6 ? 1 + options.seed / 10 % kFirstKinds : 0);
 }
 
 }  // namespace
@@ -134,6 +136,11 @@ void NodeSim::UsePartialSettings(uint64_t nodes) {
   cluster_->submission_memory_bytes = uint64_t{64} << 20;
   cluster_->policy_text = PartialFailure::Policy(partial_kind_);
   limit_max_ = PartialFailure::kConnectionsPerDestination;
+  if (options_.mutation == node::NodeMutation::kControlNotBridged) {
+    cluster_->speaks = [](NodeId) {
+      return node::LevelRange{1, node::LevelOf(node::Feature::kStoreOnlyControlLeader) - 1};
+    };
+  }
 }
 
 void NodeSim::DrawMembers() {

@@ -27,8 +27,6 @@ constexpr absl::Duration kDeliverBacklogMax = absl::Seconds(10);
 constexpr absl::Duration kTimestampErrorMax = absl::Minutes(10);
 constexpr absl::Duration kPartialPoll = absl::Milliseconds(100);
 
-MailNode& MailOf(HostNode& node) { return static_cast<MailNode&>(node.inside()); }
-
 }  // namespace
 
 // A long wait shows whether mail is retried at once after a failover. Nothing may expire.
@@ -72,7 +70,9 @@ void PartialFailure::Run() {
   if (kind_ == PartialKind::kNoOutbound) BlockOutbound();
   if (kind_ == PartialKind::kClockJump) JumpClock();
   if (kind_ == PartialKind::kReceiverDown) StopReceiver();
-  if (kind_ >= PartialKind::kPromise) TestPromise();
+  if (kind_ == PartialKind::kPromise || kind_ == PartialKind::kPromiseByVotes) TestPromise();
+  if (kind_ == PartialKind::kPolicyBehindLink) ChangePolicyBehindLink();
+  if (kind_ == PartialKind::kPolicyWhileAway) ChangePolicyWhileAway();
 }
 
 void PartialFailure::LimitBandwidth() {
@@ -253,6 +253,7 @@ void PartialFailure::ExpectAccepted(absl::Duration start, const std::function<bo
                                     absl::Duration reply_max) {
   for (uint64_t step = 0; !failed() && !done(); ++step) {
     HostNode& node = *parts_.nodes[step % parts_.nodes.size()];
+    if (MailOf(node).state().health.store_only()) continue;
     const uint64_t number = node.id().value();
     const auto awaited = std::make_shared<bool>(now() >= start);
     parts_.clients.Send(node, 0, [this, number, awaited](const absl::Status& status) {

@@ -17,6 +17,7 @@
 #include "base/random.h"
 #include "tests/sim/host_network.h"
 #include "tests/sim/mail_clients.h"
+#include "tests/sim/mail_node.h"
 
 namespace holdfast::raft_test {
 
@@ -28,11 +29,13 @@ enum class PartialKind : uint8_t {
   kNoOutbound = 3,    // One node cannot reach the receivers, or DNS.
   kClockJump = 4,     // One node's wall clock jumps by hours or days.
   kReceiverDown = 5,  // No node can reach one receiver.
-  kPromise =
-      6,  // Several nodes are impaired, and one crashes if the cluster claims to tolerate it.
-  kPromiseByVotes = 7,  // The same with a planted fault: the claim counts only votes.
+  // Several nodes are impaired, and one crashes if the cluster claims to tolerate it.
+  kPromise = 6,
+  kPolicyBehindLink = 7,  // The policy changes while a link is cut.
+  kPolicyWhileAway = 8,   // It changes while a node is off, suspended, or without the control log.
+  kPromiseByVotes = 9,    // kPromise with a planted fault: the claim counts only votes.
 };
-inline constexpr uint64_t kPartialKinds = 6;
+inline constexpr uint64_t kPartialKinds = 8;
 
 class PartialFailure {
  public:
@@ -63,14 +66,22 @@ class PartialFailure {
   void JumpClock();
   void StopReceiver();
   void TestPromise();
+  // In partial_failure_policy.cc.
+  void ChangePolicyBehindLink();
+  void ChangePolicyWhileAway();
+  void CutLinkToControlLeader(HostNode& leader);
+  // Through `node`, until it has the new version, which is returned.
+  uint64_t ChangePolicy(HostNode& node);
+  HostNode& NodeAfterVictim(size_t steps) const;
   void Impair(HostNode& node, bool* is_blocked);
 
-  // Offers small mail to every node until `done`. From `start` on, each offer must be accepted
-  // within `reply_max`.
+  // Offers small mail to every node that is not store-only, until `done`. From `start` on, each
+  // offer must be accepted within `reply_max`.
   void ExpectAccepted(absl::Duration start, const std::function<bool()>& done,
                       absl::Duration reply_max);
   // Fails the seed with "`what` within `limit`" unless `done` becomes true by then.
   void Await(const std::function<bool()>& done, absl::Duration limit, const std::string& what);
+  static MailNode& MailOf(HostNode& node) { return static_cast<MailNode&>(node.inside()); }
   void CheckEvent(const queue::Event& event);
   void RunFor(absl::Duration time) { parts_.run_until(now() + time); }
   void Fail(const std::string& what) const { parts_.shared.checker.Fail(what); }

@@ -16,7 +16,8 @@
 //                                connections, or not; node: 2 for no other faults
 //   --partial N                  node: one partial failure instead of random faults: 1 bandwidth,
 //                                2 link cut, 3 no outbound, 4 clock jump, 5 receiver down,
-//                                6 the promise of fault tolerance; 0 none
+//                                6 the promise of fault tolerance, 7 a new policy and a link cut,
+//                                8 a new policy while a node is away; 0 none
 //   --steps N, --nodes N, --voters N, --seconds N, --mutation N
 //
 // Each seed runs in a process of its own, for a broken invariant ends it. Ends with the count of
@@ -229,7 +230,7 @@ int Main(int argc, char** argv) {
         "usage: raft_sim --seed N [--trace] | --seeds N | --minutes N\n"
         "  [--floor core|host|node|mixed|refusals|both] [--from N] [--jobs N] [--twice-in N]\n"
         "  [--steps N] [--nodes N] [--voters N] [--seconds N] [--members 0|1] [--aim 0|1]\n"
-        "  [--leaves 0|1] [--resets 0|1|2] [--partial 0..6] [--mutation N]\n");
+        "  [--leaves 0|1] [--resets 0|1|2] [--partial 0..8] [--mutation N]\n");
     return 2;
   }
   // What nodes say belongs to a trace, on standard error. Else only simulated trouble would speak.
