@@ -14,6 +14,8 @@ import cases
 import chaos_disks
 import chaos_faults
 import chaos_machines
+import chaos_world
+import harness
 from chaos_disks import Operation
 
 NODES = (1, 2, 3)
@@ -198,7 +200,35 @@ class Clone(Outage):
         super().end()
 
 
+class Recovery(Outage):
+    """The other machines lose power, and this one is recovered without them. They return at end()."""
+
+    is_done = False
+
+    def text(self) -> str:
+        return self.draw.kind
+
+    def others(self) -> list[chaos_machines.Machine]:
+        return [node for node in self.cluster.nodes if node is not self.node]
+
+    def begin(self) -> None:
+        for node in self.others():
+            node.power_off()
+        # The other fault may have left nothing to recover from.
+        done = self.node.cli("cluster", "recover", "--config", str(self.node.config), "--daemon",
+                             harness.find_binary("node/holdfastd"), "--accept-loss", check=False,
+                             input_text=f"{chaos_world.CLUSTER_ID}\n")
+        self.is_done = done.returncode == 0
+        self.node.flush_cache()
+
+    def end(self) -> None:
+        for node in self.others():
+            node.power_on()
+
+
 def has_spoiled_store(fault: chaos_faults.Fault) -> bool:
+    if isinstance(fault, Recovery):
+        return not fault.is_done
     if isinstance(fault, DeletedFiles):
         return not fault.is_restored
     return isinstance(fault, LostData) or (isinstance(fault, Clone) and fault.has_replaced_original())
@@ -220,6 +250,7 @@ KINDS: dict[str, type[chaos_faults.Fault]] = {
     "SIGSTOP": chaos_faults.Pause,
     "clock jump": chaos_faults.Clock,
     "lost machine": LostMachine,
+    "recover": Recovery,
 }
 
 
@@ -266,12 +297,15 @@ FIXED = {
 }
 
 
-def draw(seed: int) -> Plan:
-    """Any 2 * len(KINDS) consecutive seeds put each fault on all nodes."""
+def draw(seed: int, required: str = "") -> Plan:
+    """Any 2 * len(KINDS) consecutive seeds put each fault but a recovery on all nodes, unless a kind is `required`."""
     rng, kinds = random.Random(seed), list(KINDS)
     turn, place = divmod(seed, len(kinds))
-    first = kinds.pop(place)
-    counts = {first: rng.choice((1, 2)) if turn % 2 else 3, rng.choice(kinds): rng.choice((1, 1, 2, 2, 3))}
+    first = kinds.pop(kinds.index(required) if required else place)
+    is_everywhere = rng.random() < 0.5 if required else turn % 2 == 0
+    counts = {first: 3 if is_everywhere else rng.choice((1, 2)), rng.choice(kinds): rng.choice((1, 1, 2, 2, 3))}
+    if "recover" in counts:
+        counts["recover"] = 1
     begins = [Begin(kind, tuple(sorted(rng.sample(NODES, count))), rng.random(), rng.choice(PAUSES_SECONDS))
               for kind, count in rng.sample(list(counts.items()), 2)]
     begins[1] = dataclasses.replace(begins[1], pause_seconds=max(5, begins[1].pause_seconds))

@@ -139,7 +139,7 @@ def pairs_put_each_fault_on_all_nodes_and_end_it():
     plans = [chaos_pairs.draw(seed) for seed in range(4711, 4751)]
     expect_equal(plans[0], chaos_pairs.draw(4711), "the same seed")
     expect_equal({begin.kind for plan in plans for begin in plan.begins if begin.nodes == chaos_pairs.NODES},
-                 set(chaos_pairs.KINDS), "faults on all nodes")
+                 set(chaos_pairs.KINDS) - {"recover"}, "faults on all nodes")
     for plan in plans:
         expect_equal(sorted((end.kind, end.node) for end in plan.ends),
                      sorted((begin.kind, node) for begin in plan.begins for node in begin.nodes), "ends")

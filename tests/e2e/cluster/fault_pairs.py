@@ -4,9 +4,11 @@ After each draw:
   - Every accepted message that the faults left readable on some disk is delivered, if necessary after a salvage.
   - With a quorum of intact stores, mail flows without a command.
   - Otherwise mail flows too, or `overview` or `status` names a runbook. The test follows it, and mail must flow then.
+  - After a recovery, the recovered node continues. The old nodes deliver nothing, and both sides report the split.
 
   ops/dev run tests/e2e/cluster/fault_pairs.py --draws 40 --seed 1   # the fixed draws, and 40 consecutive seeds
   ops/dev run tests/e2e/cluster/fault_pairs.py --draw 17             # one seed or fixed draw, with its steps
+  ops/dev run tests/e2e/cluster/fault_pairs.py --draws 10 --with recover   # only draws with that fault
 """
 
 import argparse
@@ -189,10 +191,25 @@ def follow_advice(site, nodes, missing):
         node.cli("queue", "release", "--all")
     if remedies and not (missing := drain(site, missing)):
         return "the remedy of old_store"
-    named = re.search(r"runbooks/((divergent-replicas|two-clusters|damaged-body|salvage)\.md)", advice(nodes))
+    named = re.search(r"runbooks/((lost-majority|divergent-replicas|two-clusters|damaged-body|salvage)\.md)", advice(nodes))
     import_missing(site, missing, salvage(site, nodes))
     expect(named, f"no node said that these messages need a salvage: {' '.join(sorted(missing))}")
     return named[1]
+
+
+def expect_fenced(site, survivor, old_nodes):
+    """Also when an operator resumes their deliveries."""
+    expect(site.relays([survivor]), f"the recovered node does not continue\n{site.describe()}")
+    for node in old_nodes:
+        site.wait(lambda: "the cluster was recovered on node" in node.http("/readyz")[1], f"{node.target} is fenced")
+    for node in [survivor, *old_nodes] if old_nodes else []:
+        site.wait(lambda: "the cluster is split" in node.says("overview"), f"{node.target} reports the split")
+    for node in old_nodes:
+        node.cli("destination", "resume", chaos_machines.PAUSED_DOMAIN, check=False)
+    site.offer_for(10)
+    for node in old_nodes:
+        expect(" event=attempt " not in node.log_text().partition(" event=cluster_split ")[2],
+               f"{node.target} has attempted mail after it met the recovered node")
 
 
 def judge(site, faults, destroyed):
@@ -200,7 +217,13 @@ def judge(site, faults, destroyed):
     nodes = [node for node in site.nodes if node not in lost]
     spoiled = [fault.node for fault in faults if chaos_pairs.has_spoiled_store(fault)]
     runbook, exports = None, {}
-    if len(set(spoiled)) <= 1:
+    recovery = next((fault for fault in faults if isinstance(fault, chaos_pairs.Recovery)), None)
+    if recovery and recovery.node not in spoiled:
+        expect_fenced(site, recovery.node, [node for node in recovery.others() if node not in spoiled])
+        for node in recovery.others():
+            node.power_off()
+        runbook, exports = "lost-majority.md", salvage(site, nodes)
+    elif len(set(spoiled)) <= 1 and not recovery:
         expect_self_repair(site, nodes, spoiled)
     elif nodes and (runbook := wait_for_mail_or_runbook(site, nodes)):
         say(f"follows {runbook}\n{site.describe()}")
@@ -228,12 +251,12 @@ def run_draw(plan):
         return judge(site, *apply(site, plan))
 
 
-def run_all(names, jobs):
+def run_all(names, jobs, more):
     """Each in a process with its own namespaces."""
     counter = cases.Cases()
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        runs = [pool.submit(subprocess.run, [sys.executable, __file__, "--draw", name], stdout=subprocess.PIPE,
-                            stderr=subprocess.STDOUT, text=True) for name in names]
+        runs = [pool.submit(subprocess.run, [sys.executable, __file__, *more, "--draw", name],
+                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) for name in names]
         for run in (one.result() for one in concurrent.futures.as_completed(runs)):
             print(f"== --draw {run.args[-1]}\n" + re.sub(r"\d+ passed, \d+ failed\n", "", run.stdout), flush=True)
             counter.passed += run.returncode == 0
@@ -247,14 +270,19 @@ def main():
     parser.add_argument("--draws", type=int, default=40, help="besides the fixed ones; default: %(default)s")
     parser.add_argument("--seed", type=int, default=1, help="of the first draw; default: %(default)s")
     parser.add_argument("--jobs", type=int, default=6, help="draws at a time; default: %(default)s")
+    parser.add_argument("--with", dest="required", choices=chaos_pairs.KINDS, metavar="FAULT",
+                        help="each draw has this fault, and there are no fixed draws")
     options = parser.parse_args()
     if options.draw is None:
-        return run_all([*chaos_pairs.FIXED, *map(str, range(options.seed, options.seed + options.draws))], options.jobs)
+        seeds = [str(seed) for seed in range(options.seed, options.seed + options.draws)]
+        if options.required:
+            return run_all(seeds, options.jobs, ["--with", options.required])
+        return run_all([*chaos_pairs.FIXED, *seeds], options.jobs, [])
     if options.draw not in chaos_pairs.FIXED and not options.draw.isdecimal():
         parser.error(f"'{options.draw}' is neither a seed nor a fixed draw")
     netns.require()
     counter = cases.Cases()
-    plan = chaos_pairs.FIXED.get(options.draw) or chaos_pairs.draw(int(options.draw))
+    plan = chaos_pairs.FIXED.get(options.draw) or chaos_pairs.draw(int(options.draw), options.required or "")
     counter.run(f"draw {options.draw}", run_draw, plan)
     return counter.finish()
 
