@@ -55,6 +55,12 @@ void PartialFailure::ChangePolicyBehindLink() {
   third.SetStoreOnly(!rng_.OneIn(4));
   parts_.shared.trace.Note("store-only", {NodeAfterVictim(2).id().value(), third.store_only()});
   RunFor(absl::Seconds(5));
+  if (rng_.OneIn(2)) {  // As after a restart of the victim: the other site leads everything.
+    for (const auto& [group, leader] : Leaders()) {
+      if (leader == victim_.id()) MailOf(victim_).HandOver(group, NodeAfterVictim(1).id());
+    }
+    RunFor(absl::Seconds(2));
+  }
   CutLinkToControlLeader(NodeAfterVictim(1));
   const absl::Duration cut = now();
   RunFor(absl::Seconds(8) * rng_.Unit());

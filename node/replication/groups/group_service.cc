@@ -1,5 +1,7 @@
 #include "node/replication/groups/group_service.h"
 
+#include <algorithm>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -29,12 +31,21 @@ absl::Status CheckProposer(const Groups& groups, const ProposalGuard& guard, Nod
       control ? control->applied : 0);
 }
 
+bool MustPassOn(const Groups& groups, const BeatTable& beats, NodeId peer,
+                const peer_call::Propose& propose) {
+  const KnownLeader leader = groups.LeaderOf(GroupId{propose.group()});
+  if (leader.here || !ProposalGuard::HandlesMail(propose.command())) return false;
+  const std::optional<HeardBeat> heard = beats.Of(peer);
+  return heard && std::ranges::count(heard->beat.fitness().unreachable(), leader.node.value()) > 0;
+}
+
 }  // namespace
 
-void ServeGroups(Groups& groups, const ProposalGuard& guard, PeerGate& gate) {
+void ServeGroups(Groups& groups, const ProposalGuard& guard, const BeatTable& beats,
+                 PeerGate& gate) {
   gate.SetRemovalCheck([&guard](NodeId node) { return guard.IsRemoved(node); });
   gate.Serve(peer_call::Request::kPropose,
-             [&groups, &guard](NodeId peer, peer_call::Request request, auto reply) {
+             [&groups, &guard, &beats](NodeId peer, peer_call::Request request, auto reply) {
                const GroupId group{request.propose().group()};
                // Once committed, a command that cannot be applied would crash every node.
                const absl::Status known = CheckCommand(group, request.propose().command());
@@ -42,11 +53,13 @@ void ServeGroups(Groups& groups, const ProposalGuard& guard, PeerGate& gate) {
                raft::ProposeResult refusal;
                refusal.status = CheckProposer(groups, guard, peer, request.propose());
                if (!refusal.status.ok()) return reply(ProposedAnswer(refusal));
-               groups.ProposeEncodedHere(
-                   group, TakeProposal(*request.mutable_propose()),
-                   [reply = std::move(reply)](const raft::ProposeResult& result) {
-                     reply(ProposedAnswer(result));
-                   });
+               const bool passes_on = MustPassOn(groups, beats, peer, request.propose());
+               raft::Proposal proposal = TakeProposal(*request.mutable_propose());
+               auto done = [reply = std::move(reply)](const raft::ProposeResult& result) {
+                 reply(ProposedAnswer(result));
+               };
+               if (!passes_on) return groups.ProposeEncodedHere(group, std::move(proposal), done);
+               groups.ProposeEncoded(group, std::move(proposal), absl::InfiniteDuration(), done);
              });
   gate.Serve(peer_call::Request::kReadPoint,
              [&groups](NodeId, peer_call::Request request, auto reply) {

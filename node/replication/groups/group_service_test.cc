@@ -18,7 +18,7 @@ namespace {
 // Once committed, a command that cannot be applied would crash every node.
 class GroupServiceTest : public testing::Test {
  protected:
-  GroupServiceTest() { ServeGroups(groups_, guard_, gate_); }
+  GroupServiceTest() { ServeGroups(groups_, guard_, beats_, gate_); }
 
   absl::Status Propose(uint32_t group, std::string command) {
     const raft::Proposal proposal{std::move(command), {}};
@@ -57,7 +57,23 @@ class GroupServiceTest : public testing::Test {
   ProposalGuard guard_{records_};
   PeerGate gate_{timing_, level_, clock_};
   FakeGroups groups_;
+  BeatTable beats_;
 };
+
+TEST_F(GroupServiceTest, OnlyMailFromBehindABrokenLinkIsPassedOn) {
+  groups_.leader = {NodeId{3}, false};
+  command::Command mail;
+  mail.mutable_confirm();
+  const auto is_passed_on = [this](const command::Command& command) {
+    return Passes(1, command) && !groups_.proposals.back().here;
+  };
+  EXPECT_FALSE(is_passed_on(mail));
+  peer_call::Beat beat;
+  beat.mutable_fitness()->add_unreachable(3);
+  beats_.Put(NodeId{2}, beat, clock_.SinceBoot());
+  EXPECT_TRUE(is_passed_on(mail));
+  EXPECT_FALSE(is_passed_on(HoldBy("local:root")));
+}
 
 TEST_F(GroupServiceTest, OnlyACommandOfThisKindOfGroupIsProposed) {
   command::Command mail;

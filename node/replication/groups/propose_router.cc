@@ -66,6 +66,7 @@ struct ProposeRouter::Shared {
   // was answered must not keep its bytes.
   std::multimap<absl::Duration, std::weak_ptr<Offer>> open ABSL_GUARDED_BY(mutex);
   bool stopped ABSL_GUARDED_BY(mutex) = false;
+  std::map<GroupId, NodeId> detours ABSL_GUARDED_BY(mutex);
 };
 
 ProposeRouter::ProposeRouter(Parts parts, const ProposeRouterOptions& options)
@@ -100,7 +101,7 @@ void ProposeRouter::Propose(GroupId group, raft::Proposal proposal, raft::Propos
 
 void ProposeRouter::Try(const std::shared_ptr<Shared>& shared, std::shared_ptr<Offer> offer) {
   const Parts& parts = shared->parts;
-  const KnownLeader leader = parts.groups.LeaderOf(offer->group);
+  KnownLeader leader = parts.groups.LeaderOf(offer->group);
   offer->out = true;
   if (leader.here) {
     raft::Proposal copy = offer->proposal;
@@ -108,6 +109,13 @@ void ProposeRouter::Try(const std::shared_ptr<Shared>& shared, std::shared_ptr<O
         offer->group, std::move(copy),
         [shared, offer](const raft::ProposeResult& result) { Answer(shared, offer, result); });
     return;
+  }
+  {
+    MutexLock lock(shared->mutex);
+    const auto via = shared->detours.find(offer->group);
+    // The leader checks who has proposed any other command, and would see only the third node.
+    if (via != shared->detours.end() && ProposalGuard::HandlesMail(offer->proposal.command))
+      leader.node = via->second;
   }
   // This node was elected and isn't ready to lead yet, or there is nobody.
   if (leader.node == NodeId{} || leader.node == parts.self || parts.peers.alone()) {
@@ -152,6 +160,11 @@ void ProposeRouter::Answer(const std::shared_ptr<Shared>& shared, std::shared_pt
 
 void ProposeRouter::Finish(Offer& offer, const raft::ProposeResult& answer) {
   if (!offer.answered.exchange(true)) offer.done(answer);
+}
+
+void ProposeRouter::SetDetours(std::map<GroupId, NodeId> via) {
+  MutexLock lock(shared_->mutex);
+  shared_->detours = std::move(via);
 }
 
 void ProposeRouter::Tick() {

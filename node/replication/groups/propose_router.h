@@ -1,7 +1,7 @@
 // node/replication/groups/propose_router.h
 // ProposeRouter takes proposals to whoever leads their group: here, or by a call to the leader that
-// this node knows. It is the part of RoutedGroups that decides. A node that is asked by a peer
-// never passes the proposal on, so a proposal makes one hop at most.
+// this node knows. It is the part of RoutedGroups that decides. Mail for a leader behind a
+// broken link goes through a third node, and only then does a proposal make a second hop.
 //
 // What certainly did not happen (no leader known, not the leader any more, overwritten, not
 // reached) is offered again until `timeout` has passed: a planned change of leaders costs a client
@@ -16,6 +16,7 @@
 #include <absl/time/time.h>
 
 #include <cstddef>
+#include <map>
 #include <memory>
 
 #include "base/clock.h"
@@ -57,6 +58,9 @@ class ProposeRouter {
   // answer is wanted, if that is before `timeout` has passed; when it has gone by, nothing happens.
   void Propose(GroupId group, raft::Proposal proposal, raft::ProposeCallback done,
                absl::Duration until = absl::InfiniteDuration());
+
+  // For each group whose leader is behind a broken link, the node that passes mail on to it.
+  void SetDetours(std::map<GroupId, NodeId> via);
 
   // Offers again what waits. Every 50 ms or so.
   void Tick();

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <atomic>
+#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -50,6 +51,7 @@ class RoutedGroups final : public Groups {
 
   // Retries proposals that are waiting for a leader.
   void Tick() { router_.Tick(); }
+  void SetDetours(std::map<GroupId, NodeId> via) { router_.SetDetours(std::move(via)); }
   // Fails the waiting proposals, and keeps new ones from waiting.
   void Stop() { router_.Stop(); }
   // Call before the host is destroyed. Later requests are dropped without a callback.

@@ -75,6 +75,21 @@ std::map<NodeId, BrokenLink> FindBrokenLinks(NodeId self, const std::vector<Node
   return broken;
 }
 
+std::map<GroupId, IndirectLeader> FindIndirectLeaders(const std::set<NodeId>& unreachable,
+                                                      const std::map<NodeId, HeardBeat>& beats,
+                                                      absl::Duration now) {
+  std::map<GroupId, IndirectLeader> found;
+  for (const auto& [third, report] : beats) {
+    if (now - report.heard > kReportLifetime || unreachable.contains(third)) continue;
+    uint32_t group = 0;
+    for (const uint64_t id : report.beat.leaders()) {
+      if (unreachable.contains(NodeId{id})) found[GroupId{group}] = {NodeId{id}, third};
+      ++group;
+    }
+  }
+  return found;
+}
+
 void AddLastHeartbeats(const std::map<NodeId, HeardBeat>& beats, absl::Duration now,
                        peer_call::Fitness* fitness) {
   for (const auto& [node, beat] : beats) {

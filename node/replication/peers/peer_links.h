@@ -7,6 +7,7 @@
 #include <absl/time/time.h>
 
 #include <map>
+#include <set>
 #include <vector>
 
 #include "base/strong_id.h"
@@ -29,6 +30,16 @@ struct BrokenLink {
 std::map<NodeId, BrokenLink> FindBrokenLinks(NodeId self, const std::vector<NodeId>& peers,
                                              const std::map<NodeId, HeardBeat>& beats,
                                              absl::Duration started, absl::Duration now);
+
+struct IndirectLeader {
+  NodeId leader;
+  NodeId via;  // It reaches the leader, and this node reaches it.
+};
+
+// The groups that one of the `unreachable` nodes leads, according to nodes that reach both ends.
+std::map<GroupId, IndirectLeader> FindIndirectLeaders(const std::set<NodeId>& unreachable,
+                                                      const std::map<NodeId, HeardBeat>& beats,
+                                                      absl::Duration now);
 
 // Adds what the other nodes need for FindBrokenLinks().
 void AddLastHeartbeats(const std::map<NodeId, HeardBeat>& beats, absl::Duration now,

@@ -41,7 +41,9 @@ void ClusterDuties::Tick() {
                            !broken_links_.contains(group.leader);
     parts_.leaders.SetElsewhere(group.group, elsewhere ? group.leader : NodeId{});
   }
-  parts_.leaders.SetFallback(grace_.Update(groups, parts_.leaders, parts_.clock.SinceBoot()));
+  const std::optional<GroupId> fallback =
+      grace_.Update(groups, parts_.leaders, parts_.clock.SinceBoot());
+  parts_.leaders.SetFallback(fallback ? fallback : indirect_group_);
   parts_.peers.Tick();
   FollowPolicy(groups);
   const absl::Duration now = parts_.clock.SinceBoot();
@@ -97,6 +99,7 @@ LeaderFaults ClusterDuties::FindFaults(const std::vector<raft::GroupStatus>& gro
   }
   faults.cannot_replicate = FollowReplication(groups, now) || parts_.health.floor().refuses_bodies;
   const std::set<NodeId> unreachable = FindUnreachable(groups, now);
+  FollowDetours(unreachable, now);
   for (const NodeId node : unreachable) {
     // A node that several others cannot reach is at fault itself.
     if (!IsReportedUnreachable(node)) faults.unreachable.insert(node);

@@ -33,6 +33,7 @@
 #include "node/replication/env/node_health.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/groups/leader_table.h"
+#include "node/replication/groups/routed_groups.h"
 #include "node/replication/peers/peer_links.h"
 #include "node/replication/peers/peers.h"
 #include "node/runtime/cluster/control_machine.h"
@@ -55,6 +56,7 @@ class ClusterDuties {
     NodeMetrics& metrics;
     PolicyHolder& policy_holder;
     QueueGroups& queues;
+    RoutedGroups& router;
     // `clock` itself, to be told what the other nodes' clocks say. Null: jumps are not filtered.
     GuardedClock* guard = nullptr;
   };
@@ -124,6 +126,8 @@ class ClusterDuties {
                                    absl::Duration now);
   // Another node that is heard says that its link with `node` is broken.
   bool IsReportedUnreachable(NodeId node) const;
+  // Routes mail for the leaders among `unreachable` through a third node.
+  void FollowDetours(const std::set<NodeId>& unreachable, absl::Duration now);
   // A link between two other nodes is broken, and this node reaches both.
   bool BridgesBrokenLink() const;
   // A follower that reaches all nodes, even if it is store-only or overloaded; 0: there is none.
@@ -180,6 +184,7 @@ class ClusterDuties {
   std::string cannot_lead_;
   raft::Divergences diverged_;                 // Already logged.
   std::map<NodeId, BrokenLink> broken_links_;  // At the last look.
+  std::optional<GroupId> indirect_group_;      // Takes mail if no leader is reached directly.
   mutable Mutex mutex_;
   std::set<NodeId> unreachable_ ABSL_GUARDED_BY(mutex_);
   std::set<NodeId> stalled_ ABSL_GUARDED_BY(mutex_);

@@ -1,4 +1,4 @@
-// The part of ClusterDuties that finds broken links between nodes.
+// The part of ClusterDuties that finds broken links between nodes, and the routes around them.
 #include <algorithm>
 #include <utility>
 
@@ -27,6 +27,16 @@ bool ClusterDuties::IsReportedUnreachable(NodeId node) const {
     const std::optional<HeardBeat> heard = HeardLately(reporter);
     return heard && std::ranges::count(heard->beat.fitness().unreachable(), node.value()) > 0;
   });
+}
+
+void ClusterDuties::FollowDetours(const std::set<NodeId>& unreachable, absl::Duration now) {
+  std::map<GroupId, NodeId> via;
+  for (const auto& [group, way] :
+       FindIndirectLeaders(unreachable, parts_.peers.beats().All(), now)) {
+    if (group != kControlGroup) via[group] = way.via;
+  }
+  indirect_group_ = via.empty() ? std::nullopt : std::optional(via.begin()->first);
+  parts_.router.SetDetours(std::move(via));
 }
 
 bool ClusterDuties::BridgesBrokenLink() const {

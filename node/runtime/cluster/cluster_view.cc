@@ -6,6 +6,7 @@
 #include "node/common/cluster_health.h"
 #include "node/replication/peers/member_ports.h"
 #include "node/replication/peers/peer_calls.h"
+#include "node/replication/peers/peer_links.h"
 #include "node/runtime/cluster/leader_balance.h"
 #include "node/runtime/cluster/replication_faults.h"
 
@@ -167,16 +168,11 @@ const peer_call::LedGroup* LedBy(const ClusterFacts& facts, NodeId leader, Group
   return nullptr;
 }
 
-// A leader behind a broken link is known only to the nodes that reach both.
 NodeId KnownLeaderOf(const ClusterFacts& facts, const raft::GroupStatus& status) {
   if (status.leader != NodeId{}) return status.leader;
-  const auto number = static_cast<int>(status.group.value());
-  for (const auto& [peer, beat] : BeatsSince(facts.heard, facts.nodes, facts.now - kSilentAfter)) {
-    if (number < beat->leaders_size() &&
-        std::ranges::count(facts.own.fitness().unreachable(), beat->leaders(number)) > 0)
-      return NodeId{beat->leaders(number)};
-  }
-  return NodeId{};
+  std::set<NodeId> unreachable;
+  for (const uint64_t id : facts.own.fitness().unreachable()) unreachable.insert(NodeId{id});
+  return FindIndirectLeaders(unreachable, facts.heard, facts.now)[status.group].leader;
 }
 
 size_t GroupsWithVoter(NodeId node, const std::vector<raft::GroupStatus>& groups) {

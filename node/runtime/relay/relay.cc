@@ -131,7 +131,7 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
           {env_, state.outages, [this] { return cluster_->nodes(); }}, tables_})),
       cluster_(std::make_unique<ClusterDuties>(
           ClusterDuties::Parts{env_, edges.host, state.leaders, edges.load, state.metrics,
-                               state.policy, queues_, edges.guard},
+                               state.policy, queues_, groups_, edges.guard},
           ClusterDuties::Options{settings.node_id, settings.hostname, options.seed_policy_text,
                                  settings.policy_file, SheddingOptionsOf(settings),
                                  options.first_level, options.on_begun})),
@@ -170,7 +170,7 @@ absl::Status Relay::Load() {
 
 void Relay::Serve(PeerGate& gate) {
   gate_ = &gate;
-  ServeGroups(groups_, proposals_, gate);
+  ServeGroups(groups_, proposals_, env_.peers.beats(), gate);
   queues_.Serve(gate);
   gate.Serve(peer_call::Request::kDidYouSee,
              [this](NodeId, peer_call::Request request, auto reply) {

@@ -197,18 +197,20 @@ def cut_node_1_from_the_control_leader(world):
 def both_sites_follow_the_policy_while_their_link_is_cut():
     with three_nodes(store_only=True) as world:
         first, second = world.node(1), world.node(2)
-        world.cluster.transfer(1, 1)
-        world.cluster.transfer(2, 2)
         expect_equal(relay_reply(first), 250, "the reply to a trusted client")
+        # As after a restart of node 1, the other site leads everything.
+        first.cli("node", "drain")
         cut_node_1_from_the_control_leader(world)
+        first.cli("node", "undrain")
         distrust_client(second)
         wait_until(lambda: relay_reply(first) >= 500, SECONDS, first.log_tail)
         statements.wait_for(first, "link_broken")
         wait_until(lambda: world.cluster.all_led(first), SECONDS, lambda: f"leaders: {world.cluster.led(first)}")
         first.cli("destination", "pause", "paused.test", "--for", "1h", "--reason", "a test")
         statements.wait_for(second, "operator_pause")
+        wait_until(first.ready, SECONDS, first.log_tail)
         sent = send(first, "first", 5) + send(second, "second", 5)
-        wait_until(lambda: copies(world) == collections.Counter(sent), SECONDS, "both sites deliver")
+        wait_until(lambda: copies(world) == collections.Counter(sent), SECONDS, "the mail of both sites arrives")
         expect_equal(statements.of_kind(first, "no_leader"), [], "problems about leaders")
         world.network.heal()
         wait_until(lambda: world.cluster.control_leader() in (1, 2), SECONDS, "a site leads the control group again")
