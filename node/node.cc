@@ -168,6 +168,7 @@ absl::Status Node::Impl::OpenStore(const std::function<bool()>& give_up) {
   HOLDFAST_RETURN_IF_ERROR(opened.status());
   HOLDFAST_RETURN_IF_ERROR(CheckRebuildCount(*opened->store));
   node_.store = std::move(opened->store);
+  save_lost_files_ = std::move(opened->save_lost_files);
   node_.shutdown.Add(StopPhase::kStorage, [this] {
     const absl::Status closed = node_.store->Close();
     if (!closed.ok()) Log(LogLevel::kError, "close_failed", {{"reason", Message(closed)}});
@@ -463,6 +464,8 @@ void Node::Impl::AddDuties() {
 
 void Node::Impl::AddStoreDuties() {
   RecordMount(settings_.data_dir);
+  file_watch_ = node_.shutdown.Make<FileWatch>(
+      StopPhase::kStorage, FileWatch::Parts{node_.env(), settings_.data_dir, save_lost_files_});
   if (node_.room.alone()) return;
   const auto is_rebuilt = [this] {
     const RebuildRow own = RowOfNode(settings_.node_id, node_.relay->cluster().nodes()).rebuild;

@@ -13,6 +13,7 @@
 #include "node/node_components.h"
 #include "node/runtime/store/clock_file.h"
 #include "node/runtime/store/crash_file.h"
+#include "node/runtime/store/file_watch.h"
 #include "node/runtime/store/store_duties.h"
 #include "node/store_wait.h"
 
@@ -84,6 +85,8 @@ class Node::Impl {
   std::atomic<bool> forming_{false};
   StoreWait store_wait_{node_};
   std::unique_ptr<StoreDuties> store_duties_;
+  std::function<std::vector<raft::LostFile>()> save_lost_files_;
+  std::unique_ptr<FileWatch> file_watch_;
   size_t sessions_max_ = 0;
   std::optional<ClockFile> clock_file_;
   std::string seed_policy_text_;

@@ -34,11 +34,11 @@ uint64_t SessionsWithinOpenFilesLimit(const NodeSettings& settings) {
   rlimit files{};
   if (getrlimit(RLIMIT_NOFILE, &files) != 0) return wanted;
   const uint64_t limit = files.rlim_cur;
-  // The resolvers take up to an eighth. All maxima are rarely reached at once, so sessions keep a
-  // quarter of a low limit.
+  // The resolvers take up to an eighth, and the store a sixteenth to restore its files from. All
+  // maxima are rarely reached at once, so sessions keep a quarter of a low limit.
   const uint64_t others = uint64_t{settings.storage.open_files_max} +
-                          settings.attempts.connections_max + limit / 8 + kOtherOpenFiles +
-                          ApiConnectionsWithinOpenFilesLimit(settings);
+                          settings.attempts.connections_max + limit / 8 + limit / 16 +
+                          kOtherOpenFiles + ApiConnectionsWithinOpenFilesLimit(settings);
   const uint64_t fit = limit - std::min(others, limit - limit / 4);
   if (fit >= wanted) return wanted;
   Log(LogLevel::kWarn, "sessions_limited",

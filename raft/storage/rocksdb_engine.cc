@@ -12,6 +12,7 @@
 #include <cerrno>
 #include <cstring>
 #include <limits>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <utility>
@@ -247,6 +248,23 @@ absl::Status OpenFailure(const rocksdb::Status& status, const std::string& direc
 
 }  // namespace
 
+StoreOptions StoreOptions::ForTests(std::string directory) {
+  StoreOptions options;
+  options.directory = std::move(directory);
+  options.body_memtable_bytes = uint64_t{4} << 20;
+  options.log_memtable_bytes = uint64_t{1} << 20;
+  options.state_memtable_bytes = uint64_t{1} << 20;
+  options.meta_memtable_bytes = uint64_t{1} << 20;
+  options.wal_bytes_max = uint64_t{32} << 20;
+  options.blob_file_bytes = uint64_t{2} << 20;
+  options.space_step_bytes = uint64_t{256} << 10;
+  // Where `fatal` returns, a second flush would sync a log file whose first sync has failed, which
+  // RocksDB takes for a mistake of its own.
+  options.flushes_max = 1;
+  options.block_cache_bytes = uint64_t{4} << 20;
+  return options;
+}
+
 bool ReportsSystemError(std::string_view failure) {
   for (int error = 1; error <= EHWPOISON; ++error) {
     // The text of EINVAL is also the name of a status code of RocksDB.
@@ -265,12 +283,7 @@ void FailureLatch::Fail(const std::string& what) {
   if (failed_.exchange(true, std::memory_order_acq_rel)) return;
   // Whichever layer saw it: this is what the system calls ENOSPC.
   const bool full = what.find("No space left on device") != std::string::npos;
-  const std::string text = what + (full ? ": the disk is full" : "");
-  if (fatal_) {
-    fatal_(text, full);
-  } else {
-    DieOfEnvironment(text.c_str());
-  }
+  fatal_(what + (full ? ": the disk is full" : ""), full);
 }
 
 bool FailureLatch::failed() const {
@@ -322,6 +335,37 @@ absl::Status Engine::FlushAll() {
   options.allow_write_stall = true;  // Otherwise it waits for compactions.
   // Meta comes last: if the manifest loses any of these flushes, the witness detects it.
   return FromRocksDb(db->Flush(options, {body, log, state, meta}), "writing the memtables");
+}
+
+std::vector<LostFile> Engine::SaveLostFiles() {
+  if (const absl::Status same = held->RestoreAll(); !same.ok()) {
+    latch->Fail(holdfast::format("the store failed: {}", holdfast::Message(same)));
+    return {};
+  }
+  std::map<std::string, HeldFiles::Loss> losses = held->TakeLosses();
+  // The memtables have all that a log had. RocksDB does not replace an empty log.
+  const auto is_log = [](const auto& one) {
+    return one.first.ends_with(".log") && one.second.bytes > 0;
+  };
+  const bool is_flushed = std::ranges::any_of(losses, is_log) && FlushAll().ok();
+  std::vector<LostFile> files;
+  for (const auto& one : losses) {
+    LostFile file{one.first, one.second.failure};
+    if (is_flushed && is_log(one) && !file.failure.empty()) {
+      held->Dismiss(file.name);
+      file.failure.clear();
+      LogLostFile(directory, file);
+    }
+    if (file.failure.empty()) {
+      unsaved_.erase(file.name);
+    } else if (unsaved_.insert(file.name).second) {
+      ++damage_found;
+    } else {
+      continue;
+    }
+    files.push_back(std::move(file));
+  }
+  return files;
 }
 
 absl::Status Engine::WriteWitness(uint64_t durable_write, SyncMeter* syncs) const {
@@ -389,11 +433,17 @@ absl::StatusOr<bool> EngineExists(const StoreOptions& options) {
 
 absl::StatusOr<std::shared_ptr<Engine>> OpenEngine(const StoreOptions& options, bool create) {
   auto engine = std::make_shared<Engine>();
-  engine->latch = std::make_shared<FailureLatch>(options.fatal);
+  engine->held = std::make_shared<HeldFiles>(options.directory);
+  engine->latch = std::make_shared<FailureLatch>(
+      [held = engine->held, fatal = options.fatal](const std::string& what, bool no_space) {
+        held->RestoreAll().IgnoreError();  // The end of the process closes the descriptors.
+        if (!fatal) DieOfEnvironment(what.c_str());
+        fatal(what, no_space);
+      });
   engine->env = options.env != nullptr ? options.env : rocksdb::Env::Default();
   engine->directory = options.directory;
   engine->watched_env =
-      WatchFiles(engine->env, options.directory,
+      WatchFiles(engine->env, engine->held,
                  [latch = engine->latch, opened = engine->opened](const std::string& what) {
                    if (opened->load(std::memory_order_acquire))
                      latch->Fail("the store failed: " + what);
@@ -410,6 +460,7 @@ absl::StatusOr<std::shared_ptr<Engine>> OpenEngine(const StoreOptions& options, 
         *engine->env, options.directory, [&] { return ReplaysSyncedWrites(*engine, families); }));
     HOLDFAST_RETURN_IF_ERROR(CheckFamilies(database, options, families));
   }
+  engine->held->AddExisting();
 
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
   rocksdb::Status status =

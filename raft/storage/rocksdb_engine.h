@@ -12,6 +12,7 @@
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <set>
 #include <shared_mutex>
 #include <string>
 #include <vector>
@@ -19,6 +20,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "raft/storage/flush_ledger.h"
+#include "raft/storage/held_files.h"
 #include "raft/storage/rocksdb_store.h"
 #include "raft/storage/state_batch.h"
 #include "raft/storage/sync_meter.h"
@@ -48,6 +50,7 @@ struct Engine {
   std::shared_ptr<rocksdb::Statistics> statistics;
   std::shared_ptr<FlushLedger> ledger = std::make_shared<FlushLedger>();
   rocksdb::Env* env = nullptr;  // For files of our own; the database has watched_env.
+  std::shared_ptr<HeldFiles> held;
   std::unique_ptr<rocksdb::Env> watched_env;
   // Until then a failed write is a failed start, and no fatal one.
   std::shared_ptr<std::atomic<bool>> opened = std::make_shared<std::atomic<bool>>(false);
@@ -80,6 +83,8 @@ struct Engine {
   // Writes all memtables, after which the write-ahead log so far is deleted. kResourceExhausted:
   // they may not fit, and nothing was done.
   absl::Status FlushAll();
+  // See lost_files.h.
+  std::vector<LostFile> SaveLostFiles();
   // See witness.h.
   absl::Status WriteWitness(uint64_t durable_write, SyncMeter* syncs) const;
   // Translates the status of a read of rows or log headers. Fails the latch if they are damaged.
@@ -95,7 +100,8 @@ struct Engine {
  private:
   absl::Status WriteLocked(rocksdb::WriteBatch& batch, std::string_view what);
 
-  std::shared_mutex writers_;  // Exclusive only in WriteIf().
+  std::shared_mutex writers_;      // Exclusive only in WriteIf().
+  std::set<std::string> unsaved_;  // The failures that SaveLostFiles() has returned.
 };
 
 // True when the directory holds a database, whatever is in it.

@@ -60,6 +60,7 @@ class RocksDbStore final : public Store {
   // Writes identity and replicas into an engine without them.
   absl::Status Found(const StoreIdentity& identity, const std::vector<GroupSeed>& groups);
 
+  Engine& engine() { return *engine_; }
   const StoreIdentity& identity() const override { return identity_; }
   std::vector<GroupId> groups() const override;
   absl::StatusOr<GroupRecord> LoadGroup(GroupId group) const override;
@@ -614,6 +615,7 @@ StoreCounters RocksDbStore::Counters() const {
 }
 
 absl::Status RocksDbStore::Close() {
+  (void)engine_->SaveLostFiles();  // They are logged.
   HOLDFAST_RETURN_IF_ERROR(engine_->Sync("closing the store"));
   durable_write_ = write_number_;
   witness_pause_ = absl::ZeroDuration();
@@ -623,21 +625,8 @@ absl::Status RocksDbStore::Close() {
 
 }  // namespace
 
-StoreOptions StoreOptions::ForTests(std::string directory) {
-  StoreOptions options;
-  options.directory = std::move(directory);
-  options.body_memtable_bytes = uint64_t{4} << 20;
-  options.log_memtable_bytes = uint64_t{1} << 20;
-  options.state_memtable_bytes = uint64_t{1} << 20;
-  options.meta_memtable_bytes = uint64_t{1} << 20;
-  options.wal_bytes_max = uint64_t{32} << 20;
-  options.blob_file_bytes = uint64_t{2} << 20;
-  options.space_step_bytes = uint64_t{256} << 10;
-  // Where `fatal` returns, a second flush would sync a log file whose first sync has failed, which
-  // RocksDB takes for a mistake of its own.
-  options.flushes_max = 1;
-  options.block_cache_bytes = uint64_t{4} << 20;
-  return options;
+std::vector<LostFile> SaveLostFiles(Store& store) {
+  return static_cast<RocksDbStore&>(store).engine().SaveLostFiles();
 }
 
 std::string NewClusterId() {

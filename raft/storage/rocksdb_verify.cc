@@ -298,6 +298,7 @@ absl::Status VerifyBeforeOpen(rocksdb::Env& env, const std::string& directory,
 absl::StatusOr<FileCheck> VerifyOpenFiles(Engine& engine, const ReadPace& pace) {
   const std::unique_ptr<rocksdb::Env> env =
       rocksdb::NewCompositeEnv(std::make_shared<PacedFiles>(*engine.env, pace));
+  HOLDFAST_RETURN_IF_ERROR(engine.held->RestoreAll());  // What can be restored is no damage.
   FileCheck check;
   HOLDFAST_ASSIGN_OR_RETURN(const auto logs, StoreFilesWith(*env, engine.directory, ".log"));
   for (const std::string& path : logs) {
@@ -316,6 +317,7 @@ absl::StatusOr<FileCheck> VerifyOpenFiles(Engine& engine, const ReadPace& pace) 
       manifest.ok() ? VerifyOpenManifest(engine, *env, *manifest) : manifest.status(), pace,
       check));
   for (const std::string& path : LiveTablesOf(engine)) {
+    engine.held->Restore(path);
     if (env->FileExists(path).IsNotFound() && std::ranges::count(LiveTablesOf(engine), path) > 0) {
       check.damaged.push_back(path + ": the file is missing");
     }

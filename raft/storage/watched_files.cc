@@ -1,13 +1,11 @@
 #include "raft/storage/watched_files.h"
 
 #include <rocksdb/file_system.h>
-#include <sys/stat.h>
 
-#include <optional>
 #include <utility>
 
-#include "base/mutex.h"
 #include "base/status.h"
+#include "raft/storage/rocksdb_status.h"
 
 namespace holdfast::raft {
 namespace {
@@ -17,19 +15,23 @@ using Failed = std::function<void(const std::string&)>;
 class WatchedFile final : public rocksdb::FSWritableFileOwnerWrapper {
  public:
   WatchedFile(std::unique_ptr<rocksdb::FSWritableFile> file, std::string name,
-              std::shared_ptr<const Failed> failed)
+              std::shared_ptr<HeldFile> held, std::shared_ptr<const Failed> failed)
       : FSWritableFileOwnerWrapper(std::move(file)),
         name_(std::move(name)),
+        held_(std::move(held)),
         failed_(std::move(failed)) {}
+  ~WatchedFile() override { held_->Close(); }
 
   rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                            rocksdb::IODebugContext* debug) override {
-    return Seen("writing", target()->Append(data, options, debug));
+    const auto original = [&] { return target()->Append(data, options, debug); };
+    return Seen("writing", held_->Append(FromSlice(data), std::cref(original)));
   }
   rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                            const rocksdb::DataVerificationInfo& verification,
                            rocksdb::IODebugContext* debug) override {
-    return Seen("writing", target()->Append(data, options, verification, debug));
+    const auto original = [&] { return target()->Append(data, options, verification, debug); };
+    return Seen("writing", held_->Append(FromSlice(data), std::cref(original)));
   }
   rocksdb::IOStatus PositionedAppend(const rocksdb::Slice& data, uint64_t offset,
                                      const rocksdb::IOOptions& options,
@@ -48,11 +50,11 @@ class WatchedFile final : public rocksdb::FSWritableFileOwnerWrapper {
   }
   rocksdb::IOStatus Sync(const rocksdb::IOOptions& options,
                          rocksdb::IODebugContext* debug) override {
-    return Seen("syncing", target()->Sync(options, debug));
+    return Seen("syncing", held_->Sync([&] { return target()->Sync(options, debug); }));
   }
   rocksdb::IOStatus Fsync(const rocksdb::IOOptions& options,
                           rocksdb::IODebugContext* debug) override {
-    return Seen("syncing", target()->Fsync(options, debug));
+    return Seen("syncing", held_->Sync([&] { return target()->Fsync(options, debug); }));
   }
   rocksdb::IOStatus RangeSync(uint64_t offset, uint64_t bytes, const rocksdb::IOOptions& options,
                               rocksdb::IODebugContext* debug) override {
@@ -60,6 +62,7 @@ class WatchedFile final : public rocksdb::FSWritableFileOwnerWrapper {
   }
   rocksdb::IOStatus Close(const rocksdb::IOOptions& options,
                           rocksdb::IODebugContext* debug) override {
+    held_->Close();
     return Seen("closing", target()->Close(options, debug));
   }
 
@@ -71,15 +74,16 @@ class WatchedFile final : public rocksdb::FSWritableFileOwnerWrapper {
   }
 
   const std::string name_;
+  const std::shared_ptr<HeldFile> held_;
   const std::shared_ptr<const Failed> failed_;
 };
 
 class WatchedFiles final : public rocksdb::FileSystemWrapper {
  public:
-  WatchedFiles(const std::shared_ptr<rocksdb::FileSystem>& base, std::string directory,
+  WatchedFiles(const std::shared_ptr<rocksdb::FileSystem>& base, std::shared_ptr<HeldFiles> held,
                Failed failed)
       : FileSystemWrapper(base),
-        directory_(std::move(directory)),
+        held_(std::move(held)),
         failed_(std::make_shared<const Failed>(std::move(failed))) {}
 
   const char* Name() const override { return "WatchedFiles"; }
@@ -87,64 +91,91 @@ class WatchedFiles final : public rocksdb::FileSystemWrapper {
   rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
                                     std::unique_ptr<rocksdb::FSWritableFile>* out,
                                     rocksdb::IODebugContext* debug) override {
-    if (IsReplaced()) return Refuse();
-    return Watch(target()->NewWritableFile(name, options, out, debug), name, out);
+    held_->Forget(name);
+    return WithRestored(name, [&]() -> rocksdb::IOStatus {
+      rocksdb::IOStatus status = target()->NewWritableFile(name, options, out, debug);
+      if (!status.ok()) return status;
+      std::shared_ptr<HeldFile> held = held_->AddNew(name);
+      if (held == nullptr) return rocksdb::IOStatus::PathNotFound(name, "deleted at once");
+      *out = std::make_unique<WatchedFile>(std::move(*out), name, std::move(held), failed_);
+      return status;
+    });
   }
+  // RocksDB does this only to cut preallocated space off the logs that it has recovered.
   rocksdb::IOStatus ReopenWritableFile(const std::string& name, const rocksdb::FileOptions& options,
                                        std::unique_ptr<rocksdb::FSWritableFile>* out,
                                        rocksdb::IODebugContext* debug) override {
-    if (IsReplaced()) return Refuse();
-    return Watch(target()->ReopenWritableFile(name, options, out, debug), name, out);
+    return WithRestored(name,
+                        [&] { return target()->ReopenWritableFile(name, options, out, debug); });
   }
-  rocksdb::IOStatus ReuseWritableFile(const std::string& name, const std::string& old_name,
-                                      const rocksdb::FileOptions& options,
-                                      std::unique_ptr<rocksdb::FSWritableFile>* out,
-                                      rocksdb::IODebugContext* debug) override {
-    if (IsReplaced()) return Refuse();
-    return Watch(target()->ReuseWritableFile(name, old_name, options, out, debug), name, out);
+  rocksdb::IOStatus ReuseWritableFile(const std::string&, const std::string&,
+                                      const rocksdb::FileOptions&,
+                                      std::unique_ptr<rocksdb::FSWritableFile>*,
+                                      rocksdb::IODebugContext*) override {
+    return rocksdb::IOStatus::NotSupported("the store does not recycle log files");
+  }
+  rocksdb::IOStatus NewRandomAccessFile(const std::string& name,
+                                        const rocksdb::FileOptions& options,
+                                        std::unique_ptr<rocksdb::FSRandomAccessFile>* out,
+                                        rocksdb::IODebugContext* debug) override {
+    return WithRestored(name,
+                        [&] { return target()->NewRandomAccessFile(name, options, out, debug); });
+  }
+  rocksdb::IOStatus GetFileSize(const std::string& name, const rocksdb::IOOptions& options,
+                                uint64_t* size, rocksdb::IODebugContext* debug) override {
+    return WithRestored(name, [&] { return target()->GetFileSize(name, options, size, debug); });
+  }
+  rocksdb::IOStatus NewDirectory(const std::string& name, const rocksdb::IOOptions& options,
+                                 std::unique_ptr<rocksdb::FSDirectory>* out,
+                                 rocksdb::IODebugContext* debug) override {
+    return WithRestored(name, [&] { return target()->NewDirectory(name, options, out, debug); });
   }
   rocksdb::IOStatus RenameFile(const std::string& from, const std::string& to,
                                const rocksdb::IOOptions& options,
                                rocksdb::IODebugContext* debug) override {
-    return IsReplaced() ? Refuse() : target()->RenameFile(from, to, options, debug);
+    return WithRestored(from, [&] {
+      return held_->Rename(from, to,
+                           [&] { return target()->RenameFile(from, to, options, debug); });
+    });
   }
   rocksdb::IOStatus DeleteFile(const std::string& name, const rocksdb::IOOptions& options,
                                rocksdb::IODebugContext* debug) override {
-    return IsReplaced() ? Refuse() : target()->DeleteFile(name, options, debug);
+    held_->Forget(name);
+    const rocksdb::IOStatus same = CheckDirectory();
+    return same.ok() ? target()->DeleteFile(name, options, debug) : same;
   }
 
  private:
-  bool IsReplaced() {
-    struct stat now {};
-    if (stat(directory_.c_str(), &now) != 0) return false;  // The operation reports this error.
-    const std::pair inode(now.st_dev, now.st_ino);
-    const MutexLock lock(mutex_);
-    if (!first_inode_) first_inode_ = inode;
-    return inode != *first_inode_;
-  }
-  rocksdb::IOStatus Refuse() const {
-    const std::string text = format("{} was replaced, or a disk was mounted over it", directory_);
+  rocksdb::IOStatus CheckDirectory() const {
+    const absl::Status same = held_->CheckDirectory();
+    if (same.ok()) return rocksdb::IOStatus::OK();
+    const std::string text(holdfast::Message(same));
     (*failed_)(text);
     return rocksdb::IOStatus::IOError(text);
   }
-  rocksdb::IOStatus Watch(rocksdb::IOStatus status, const std::string& name,
-                          std::unique_ptr<rocksdb::FSWritableFile>* out) {
-    if (status.ok()) *out = std::make_unique<WatchedFile>(std::move(*out), name, failed_);
-    return status;
+  // A missing file would end the process, and with it the chance to restore any.
+  rocksdb::IOStatus WithRestored(const std::string& name,
+                                 const HeldFile::Original& operation) const {
+    constexpr int kTriesMax = 4;  // The other program may still be deleting.
+    for (int tries = 1;; ++tries) {
+      rocksdb::IOStatus status = CheckDirectory();
+      if (!status.ok()) return status;
+      held_->Restore(name);
+      status = operation();
+      if (!status.IsPathNotFound() || tries == kTriesMax) return status;
+    }
   }
 
-  const std::string directory_;
+  const std::shared_ptr<HeldFiles> held_;
   const std::shared_ptr<const Failed> failed_;
-  Mutex mutex_;
-  std::optional<std::pair<dev_t, ino_t>> first_inode_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace
 
-std::unique_ptr<rocksdb::Env> WatchFiles(rocksdb::Env* base, std::string directory,
+std::unique_ptr<rocksdb::Env> WatchFiles(rocksdb::Env* base, std::shared_ptr<HeldFiles> held,
                                          std::function<void(const std::string&)> failed) {
-  return rocksdb::NewCompositeEnv(std::make_shared<WatchedFiles>(
-      base->GetFileSystem(), std::move(directory), std::move(failed)));
+  return rocksdb::NewCompositeEnv(
+      std::make_shared<WatchedFiles>(base->GetFileSystem(), std::move(held), std::move(failed)));
 }
 
 }  // namespace holdfast::raft

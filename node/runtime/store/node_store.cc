@@ -151,6 +151,7 @@ absl::StatusOr<OpenedStore> OpenNodeStore(
         "says {}: correct data_dir, cluster.cluster_id or cluster.tls in the node file",
         settings.data_dir, identity.cluster_id, cluster_id);
   }
+  opened.save_lost_files = [&store = *opened.store] { return raft::SaveLostFiles(store); };
   raft::LateStoreOptions late;
   late.bytes_max = settings.storage.young_mail_bytes;
   late.at_once = {kControlGroup};

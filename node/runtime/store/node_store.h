@@ -6,12 +6,14 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "base/clock.h"
 #include "base/status.h"
 #include "node/config/settings.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/peers/peer_room.h"
+#include "raft/storage/lost_files.h"
 #include "raft/storage/rocksdb_store.h"
 #include "raft/storage/store.h"
 
@@ -22,6 +24,8 @@ inline constexpr uint32_t kQueueGroupsDefault = 12;
 
 struct OpenedStore {
   std::unique_ptr<raft::Store> store;
+  // raft::SaveLostFiles() for `store`, which must outlive each call.
+  std::function<std::vector<raft::LostFile>()> save_lost_files;
   // The store was made by this call, or by one that was cut short: its cluster is empty.
   bool created = false;
   // Of a new cluster, while it is still to be raised there: see ClusterDuties::Options.
