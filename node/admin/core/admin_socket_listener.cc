@@ -1,10 +1,12 @@
 #include "node/admin/core/admin_socket_listener.h"
 
+#include <fcntl.h>
 #include <grpcpp/server.h>
 #include <grpcpp/server_posix.h>
 #include <pwd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/time.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -59,26 +61,37 @@ absl::StatusOr<std::unique_ptr<AdminSocketListener>> AdminSocketListener::Open(
   std::unique_ptr<AdminSocketListener> listener(new AdminSocketListener(path, opened));
   RemoveSocket(path);
   // The socket must never be accessible to other users, not even before a chmod.
-  const mode_t before = umask(0177);
-  const int bound = bind(opened, reinterpret_cast<const sockaddr*>(&address), sizeof address);
-  const int error = errno;
-  umask(before);
-  if (bound != 0) {
+  // Linux creates its file with this mode. A umask would also affect other threads.
+  if (fchmod(opened, 0600) != 0 ||
+      bind(opened, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
+    const int error = errno;
     close(std::exchange(listener->socket_, -1));  // The existing file is not ours.
     return Failed(path, std::strerror(error));
   }
-  if (listen(opened, kWaitingMax) != 0) return Failed(path, std::strerror(errno));
+  const timeval accept_timeout{1, 0};
+  if (setsockopt(opened, SOL_SOCKET, SO_RCVTIMEO, &accept_timeout, sizeof accept_timeout) != 0 ||
+      listen(opened, kWaitingMax) != 0)
+    return Failed(path, std::strerror(errno));
   return listener;
 }
 
+void AdminSocketListener::ListenAgainIfDeleted() const {
+  if (struct stat entry{}; lstat(path_.c_str(), &entry) == 0 || errno != ENOENT) return;
+  const absl::StatusOr<std::unique_ptr<AdminSocketListener>> fresh = Open(path_);
+  if (fresh.ok() && dup3((*fresh)->socket_, socket_, O_CLOEXEC) >= 0)
+    close(std::exchange((*fresh)->socket_, -1));
+}
+
 void AdminSocketListener::Serve(grpc::Server& server) {
-  thread_ = std::thread([socket = socket_, &server] {
-    while (true) {
-      const int connection = accept4(socket, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
+  thread_ = std::thread([this, &server] {
+    while (!closing_) {
+      const int connection = accept4(socket_, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
       if (connection >= 0) {
         grpc::AddInsecureChannelFromFd(&server, connection);
       } else if (errno == EINVAL || errno == EBADF) {
         return;  // Shut down.
+      } else if (errno == EAGAIN) {
+        ListenAgainIfDeleted();
       } else if (errno != EINTR && errno != ECONNABORTED) {
         Log(LogLevel::kWarn, "admin_socket", {{"reason", std::strerror(errno)}});
         std::this_thread::sleep_for(kPause);
@@ -89,6 +102,7 @@ void AdminSocketListener::Serve(grpc::Server& server) {
 
 void AdminSocketListener::Close() {
   if (socket_ < 0) return;
+  closing_ = true;
   shutdown(socket_, SHUT_RDWR);
   if (thread_.joinable()) thread_.join();
   close(std::exchange(socket_, -1));

@@ -1,7 +1,8 @@
 // node/admin/core/admin_socket_listener.h
 // AdminSocketListener accepts connections on the admin socket and passes them to gRPC. gRPC's own
 // listener would not reveal the caller. It names a connection that was passed to it by its
-// descriptor, for which the kernel reports the peer's user (UserOfPeer).
+// descriptor, for which the kernel reports the peer's user (UserOfPeer). A socket that was deleted
+// is created again within a second.
 //
 // Threads:  Open(), Serve() and Close() from one thread; accepts on a thread of its own.
 // Lifetime: the server outlives Close().
@@ -11,6 +12,7 @@
 #include <absl/status/status.h>
 #include <absl/status/statusor.h>
 
+#include <atomic>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -35,8 +37,11 @@ class AdminSocketListener {
  private:
   AdminSocketListener(std::string path, int socket) : path_(std::move(path)), socket_(socket) {}
 
+  void ListenAgainIfDeleted() const;
+
   const std::string path_;
   int socket_;  // -1: closed.
+  std::atomic<bool> closing_{false};
   std::thread thread_;
 };
 

@@ -35,7 +35,8 @@ constexpr ProblemTraits kProblemKinds[] = {
     {Problem::kStoreFileLost, "store_file_lost", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "A file of the open store was deleted, renamed or truncated",
      "Find what changes the data directory, such as a job that cleans up *.log files, and exclude "
-     "the directory from it."},
+     "the directory from it. The problem ends after 25 hours, or with a restart "
+     "(docs/runbooks/lost-node.md#files-were-deleted-under-a-running-node)."},
     {Problem::kOldStore, "old_store", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "",
      "The node has kept its store from before a rebuild, which may have the only copy of some mail",
