@@ -278,6 +278,8 @@ absl::Status Node::Impl::MakeRelay() {
   options.first_level = first_level_;
   options.dot_notes = DotNotes::Open(settings_.data_dir + "/dots.notes",
                                      {2 * settings_.attempts.connections_max, ReadKernelBootId()});
+  if (options.dot_notes != nullptr)
+    node_.shutdown.Add(StopPhase::kStorage, [notes = options.dot_notes] { notes->Seal(); });
   options.on_begun = [this] { ForgetFirstLevel(settings_); };
   HOLDFAST_RETURN_IF_ERROR(
       UseExclusionFiles(settings_.data_dir, node_.room.incarnation(), &options));

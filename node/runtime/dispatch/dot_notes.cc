@@ -9,6 +9,7 @@
 #include <atomic>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <string_view>
 #include <type_traits>
@@ -29,12 +30,19 @@ static_assert(sizeof(DotNote) + sizeof(uint32_t) <= kDotSlotBytes);
 struct DotNotesHeader {
   int64_t written_us;  // After each write.
   char identity[128];  // Format, boot ID and inode.
+  // A checksum of all notes, or 0. Releases up to 0.6.0 leave it, but their first note breaks it.
+  uint64_t seal;
 };
 
 // Writing the header's timestamp can itself advance the file's change time.
 constexpr absl::Duration kChangeTimeSlack = absl::Milliseconds(100);
 
 size_t DotSlotOffset(uint32_t slot) { return kDotSlotBytes * slot; }
+
+void LogUnusableDotNotes(const std::string& path, int error) {
+  Log(LogLevel::kWarn, "dot_notes_unavailable",
+      {{"reason", format("cannot use {}: {}", path, std::strerror(error))}});
+}
 
 // Truncates at a character boundary.
 template <size_t kBytes>
@@ -107,8 +115,7 @@ class DotNotes::Witness final : public DotWitness {
 
 std::shared_ptr<DotNotes> DotNotes::Open(const std::string& path, const Options& options) {
   const auto fail = [&path](int error) {
-    Log(LogLevel::kWarn, "dot_notes_unavailable",
-        {{"reason", format("cannot use {}: {}", path, std::strerror(error))}});
+    LogUnusableDotNotes(path, error);
     return nullptr;
   };
   const int file = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -122,14 +129,45 @@ std::shared_ptr<DotNotes> DotNotes::Open(const std::string& path, const Options&
   if (const int error = ::posix_fallocate(file, 0, static_cast<off_t>(bytes))) return fail(error);
   void* const memory = ::mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
   if (memory == MAP_FAILED) return fail(errno);
-  std::shared_ptr<DotNotes> notes(new DotNotes(options, static_cast<char*>(memory)));
-  notes->Inherit(found.st_ino, absl::TimeFromTimespec(found.st_ctim));
+  std::shared_ptr<DotNotes> notes(new DotNotes(path, options, static_cast<char*>(memory)));
+  const uint64_t seal = std::exchange(static_cast<DotNotesHeader*>(memory)->seal, 0);
+  if (seal != 0 && ::fdatasync(file) != 0) return fail(errno);
+  notes->Inherit(found.st_ino, absl::TimeFromTimespec(found.st_ctim),
+                 seal != 0 && seal == notes->SealOfNotes());
   return notes;
+}
+
+// Each note ends with its own CRC, which would make a CRC of all the same for any content.
+uint64_t DotNotes::SealOfNotes() const {
+  uint32_t checksum = 0;
+  for (uint32_t slot = 1; slot <= options_.notes_max; ++slot)
+    checksum = Crc32c({memory_ + DotSlotOffset(slot), sizeof(DotNote)}, checksum);
+  return uint64_t{1} << 32 | checksum;
+}
+
+void DotNotes::Seal() {
+  MutexLock lock(mutex_);
+  // The outcomes that were proposed from these may not be committed.
+  for (const auto& [slot, note] : taken_) Write(slot, note);
+  reinterpret_cast<DotNotesHeader*>(memory_)->seal = SealOfNotes();
+  // By name, because the mapped file may have been deleted.
+  const std::string bytes(memory_, DotSlotOffset(options_.notes_max + 1));
+  const int file = ::open(path_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+  if (file < 0) return LogUnusableDotNotes(path_, errno);
+  errno = ENOSPC;  // For a short write.
+  const bool is_written = std::cmp_equal(::write(file, bytes.data(), bytes.size()), bytes.size());
+  Stamp();
+  const int directory =
+      ::open(std::filesystem::path(path_).replace_filename(".").c_str(), O_RDONLY | O_CLOEXEC);
+  if (!is_written || ::fsync(file) != 0 || ::fsync(directory) != 0)
+    LogUnusableDotNotes(path_, errno);
+  ::close(directory);
+  ::close(file);
 }
 
 DotNotes::~DotNotes() { ::munmap(memory_, DotSlotOffset(options_.notes_max + 1)); }
 
-void DotNotes::Inherit(uint64_t inode, absl::Time changed) {
+void DotNotes::Inherit(uint64_t inode, absl::Time changed, bool is_sealed) {
   MutexLock lock(mutex_);
   auto& header = *reinterpret_cast<DotNotesHeader*>(memory_);
   char identity[sizeof header.identity];
@@ -137,9 +175,11 @@ void DotNotes::Inherit(uint64_t inode, absl::Time changed) {
       format("holdfast dot notes, format 1, inode {}, boot {}", inode, options_.kernel_boot_id),
       identity);
   // A restored copy has another inode, or was changed after the last write that it contains.
-  const bool is_trusted = !options_.kernel_boot_id.empty() &&
+  const bool is_current = !options_.kernel_boot_id.empty() &&
                           std::memcmp(identity, header.identity, sizeof identity) == 0 &&
                           changed <= absl::FromUnixMicros(header.written_us) + kChangeTimeSlack;
+  // Sealed notes describe attempts that have ended, so they are true in a copy too.
+  const bool is_trusted = is_sealed || is_current;
   uint32_t discarded = 0;
   for (uint32_t slot = options_.notes_max; slot > 0; --slot) {
     char* const bytes = memory_ + DotSlotOffset(slot);
@@ -162,7 +202,7 @@ void DotNotes::Inherit(uint64_t inode, absl::Time changed) {
     Log(LogLevel::kInfo, "dot_notes_discarded",
         {{"attempts", discarded},
          {"reason", is_trusted ? "wrong checksum"
-                               : "the machine was rebooted, or the file was copied or changed"}});
+                               : "the machine was reset, or the file was copied or changed"}});
   }
   std::memcpy(header.identity, identity, sizeof identity);
   Stamp();
@@ -196,6 +236,7 @@ std::shared_ptr<DotWitness> DotNotes::Begin(const AttemptTask& task,
     if (free_.empty()) return nullptr;
     slot = free_.back();
     free_.pop_back();
+    taken_.erase(slot);
   }
   DotNote note;
   note.attempt = attempt;
@@ -215,6 +256,7 @@ std::vector<DotNote> DotNotes::TakeInherited(GroupId group) {
   MutexLock lock(mutex_);
   for (const auto& [slot, note] : inherited_[group]) {
     notes.push_back(note);
+    taken_[slot] = note;
     std::memset(memory_ + DotSlotOffset(slot), 0, kDotSlotBytes);
     free_.push_back(slot);
   }

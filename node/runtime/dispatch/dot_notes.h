@@ -3,9 +3,9 @@
 // and which recipients were accepted. The next process settles open intents from that
 // (NotedAttempts).
 //
-// The notes are a memory-mapped file that is never synced, so they are complete only while the same
-// kernel runs. All notes are discarded if the boot ID differs, or if the file was copied or
-// overwritten. A torn note fails its checksum. An attempt without a note stays in doubt.
+// The notes are a memory-mapped file that only Seal() syncs. Without a seal they are complete only
+// while the same kernel runs, and all are discarded if the boot ID differs, or if the file was
+// copied or overwritten. A torn note fails its checksum. An attempt without a note stays in doubt.
 //
 // Threads:  thread-safe. Each witness is used by one thread at a time.
 // Lifetime: shared with its witnesses.
@@ -23,6 +23,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/mutex.h"
@@ -64,7 +65,7 @@ class DotNotes : public std::enable_shared_from_this<DotNotes> {
     std::function<absl::Time()> now = absl::Now;
   };
 
-  // Null, with a warning in the log, if the file cannot be used.
+  // Removes the seal, durably. Null, with a warning in the log, if the file cannot be used.
   static std::shared_ptr<DotNotes> Open(const std::string& path, const Options& options);
   ~DotNotes();
   DotNotes(const DotNotes&) = delete;
@@ -79,20 +80,27 @@ class DotNotes : public std::enable_shared_from_this<DotNotes> {
   // Removes them from the file.
   std::vector<DotNote> TakeInherited(GroupId group);
 
+  // Makes the notes valid after a reboot. Call it once no attempt can go on. Logs a failure.
+  void Seal();
+
  private:
   class Witness;
 
-  DotNotes(const Options& options, char* memory) : options_(options), memory_(memory) {}
-  void Inherit(uint64_t inode, absl::Time changed);
+  DotNotes(std::string path, const Options& options, char* memory)
+      : path_(std::move(path)), options_(options), memory_(memory) {}
+  uint64_t SealOfNotes() const;
+  void Inherit(uint64_t inode, absl::Time changed, bool is_sealed);
   void Write(uint32_t slot, const DotNote& note);
   void Release(uint32_t slot);
   void Stamp();
 
+  const std::string path_;
   const Options options_;
   char* const memory_;
   mutable Mutex mutex_;
   std::vector<uint32_t> free_ ABSL_GUARDED_BY(mutex_);
   std::map<GroupId, std::map<uint32_t, DotNote>> inherited_ ABSL_GUARDED_BY(mutex_);  // By slot.
+  std::map<uint32_t, DotNote> taken_ ABSL_GUARDED_BY(mutex_);  // By slot, until that is reused.
 };
 
 }  // namespace holdfast::node

@@ -40,8 +40,8 @@ class DotNotesTest : public testing::Test {
   }
   void Begin() {
     std::filesystem::remove(path_);
-    witness_ =
-        DotNotes::Open(path_, options_)->Begin(task_, {spec_.attempt, spec_.node, spec_.boot});
+    notes_ = DotNotes::Open(path_, options_);
+    witness_ = notes_->Begin(task_, {spec_.attempt, spec_.node, spec_.boot});
   }
   void Send(size_t position, smtp::OutcomeClass outcome) {
     witness_->BeforeDot();
@@ -89,6 +89,7 @@ class DotNotesTest : public testing::Test {
   const NextHops next_hops_;
   OutcomeWriter outcomes_{notices_, next_hops_};
   AttemptTask task_;
+  std::shared_ptr<DotNotes> notes_;
   std::shared_ptr<DotWitness> witness_;
   command::AttemptOutcome outcome_;
 };
@@ -159,6 +160,44 @@ TEST_F(DotNotesTest, NotesOfAnotherBootAreDiscarded) {
   options_.kernel_boot_id = "second boot";
   EXPECT_EQ(Restart(), "nothing");
   EXPECT_EQ(Restart(), "nothing");
+}
+
+TEST_F(DotNotesTest, SealedNotesSurviveAReboot) {
+  Send(0, smtp::OutcomeClass::kDelivered);
+  notes_->Seal();
+  options_.kernel_boot_id = "second boot";
+  EXPECT_EQ(Restart(), "certain: RESULT_DELIVERED RESULT_NOT_SENT");
+}
+
+TEST_F(DotNotesTest, AStartRemovesTheSeal) {
+  notes_->Seal();
+  EXPECT_TRUE(DotNotes::Open(path_, options_)->HasInherited(kGroup));
+  options_.kernel_boot_id = "second boot";
+  EXPECT_EQ(Restart(), "nothing");
+}
+
+// As by a release that does not know the seal.
+TEST_F(DotNotesTest, ALaterNoteBreaksTheSeal) {
+  notes_->Seal();
+  Send(0, smtp::OutcomeClass::kDelivered);
+  options_.kernel_boot_id = "second boot";
+  EXPECT_EQ(Restart(), "nothing");
+}
+
+TEST_F(DotNotesTest, TheSealRestoresADeletedFile) {
+  std::filesystem::remove(path_);
+  Send(0, smtp::OutcomeClass::kDelivered);
+  notes_->Seal();
+  EXPECT_EQ(Restart(), "certain: RESULT_DELIVERED RESULT_NOT_SENT");
+}
+
+TEST_F(DotNotesTest, AStopBeforeTheRecoveredOutcomeIsCommittedKeepsTheNote) {
+  Send(0, smtp::OutcomeClass::kDelivered);
+  notes_ = DotNotes::Open(path_, options_);
+  EXPECT_EQ(notes_->TakeInherited(kGroup).size(), 1U);
+  notes_->Seal();
+  options_.kernel_boot_id = "second boot";
+  EXPECT_EQ(Restart(), "certain: RESULT_DELIVERED RESULT_NOT_SENT");
 }
 
 TEST_F(DotNotesTest, WithoutABootIdNoNoteIsTrusted) {

@@ -1,11 +1,15 @@
 """After kill -9, the other nodes lead without an election timeout, and the restarted node settles its attempts.
+It also does so after an orderly reboot.
 
   ops/dev run tests/e2e/cluster/fast_failover.py [--only NAME]
 """
 
 import asyncio
 import shutil
+import smtplib
+import subprocess
 import sys
+import threading
 
 import cases
 import cluster as cluster_module
@@ -96,11 +100,58 @@ def restored_notes_are_not_trusted():
         cases.wait_until(lambda: crash.arrived() == RECIPIENTS[:1] + RECIPIENTS, 30, "the whole attempt is repeated")
 
 
+class SlowSink(sink_module.Sink):
+    """Answers the final dot only when it may."""
+
+    may_answer = threading.Event()
+
+    def record(self, envelope, session):
+        super().record(envelope, session)
+        self.may_answer.wait(cases.HANG_SECONDS)
+
+
+def with_boot_id(path):
+    script = 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"'
+    return "unshare", "--mount", "sh", "-c", script, str(path)
+
+
+def an_orderly_reboot_of_all_machines_repeats_nothing():
+    with SlowSink() as sink, cluster_module.Cluster(3, harness.NodeOptions(
+            routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="30s", drain_deadline="6s")) as cluster:
+        cluster.start()
+        with smtplib.SMTP("127.0.0.1", cluster.nodes[0].smtp_port, "client.test", 60) as client:
+            client.sendmail("s@load.test", RECIPIENTS[:1], smtp_client.make_message("m", "s@load.test", "x@y", 500))
+        cases.wait_until(sink.records, 60, "the final dot")
+        last = next(node for number, node in enumerate(cluster.nodes, 1)
+                    if cluster_module.host_name(number) == sink.account_parts()[0][0].host)
+        others = [node for node in cluster.nodes if node is not last]
+        for node in others:
+            node.process.terminate()
+        cases.expect_equal([node.wait() for node in others], [0, 0], "exit codes")
+        # A leader would append the outcome to its log, and could commit it after the reboot.
+        cases.wait_until(lambda: not any(group.get("leading") for group in last.status()["groups"]), 60, "no leader")
+        last.process.terminate()
+        sink.may_answer.set()
+        cases.expect_equal(last.wait(), 0, "the exit code")
+        for node in cluster.nodes:
+            (node.directory / "boot_id").write_text("second-boot\n")
+            node.options.enter = with_boot_id(node.directory / "boot_id")
+        cluster.start()
+        cases.wait_until(lambda: len(sink.records()) > 1 or "event=attempt_recovered" in last.said(), 90, "an outcome")
+        cases.wait_until(cluster.queue_empty, 90, "the queue is empty")
+        cases.expect_equal(len(sink.records()), 1, "copies")
+
+
 def main():
     counter = cases.from_arguments(__doc__)
     counter.run("others lead at once, and the restarted node settles", others_lead_and_the_restarted_node_settles)
     counter.run("a single node settles its attempt", a_single_node_settles)
     counter.run("restored notes are not trusted", restored_notes_are_not_trusted)
+    reboot = "an orderly reboot of all machines repeats nothing"
+    if subprocess.run([*with_boot_id("/dev/null"), "true"], capture_output=True, check=False).returncode == 0:
+        counter.run(reboot, an_orderly_reboot_of_all_machines_repeats_nothing)
+    else:
+        counter.skip(reboot, "a mount namespace needs root")
     return counter.finish()
 
 
