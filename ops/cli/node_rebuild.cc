@@ -2,9 +2,12 @@
 // `holdfast node delete-store`: deletes a store that a rebuild has kept.
 #include <CLI/CLI.hpp>
 #include <memory>
+#include <type_traits>
 
 #include "ops/cli/commands.h"
+#include "ops/cli/confirmation.h"
 #include "ops/cli/members.h"
+#include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "proto/maintenance.grpc.pb.h"
 
@@ -12,18 +15,61 @@ namespace holdfast::cli {
 namespace {
 
 // Calls `method`, or has the node that answers pass `forwarded` on to the node `name`.
-template <typename Method, typename Request>
-void ChangeStore(Session& session, const std::string& name, Method method, const Request& request,
-                 admin::NodeMaintainRequest forwarded, const char* result) {
+template <typename Method, typename Request, typename Response>
+bool ChangeStore(Session& session, const std::string& name, Method method, const Request& request,
+                 admin::NodeMaintainRequest forwarded, Response* response) {
   if (!session.options().timeout_is_given) session.AllowSeconds(120);  // For a drain.
   std::optional<uint64_t> other;
-  if (!FindOtherNode(session, name, &other)) return;
-  if (!other) return session.Show(method, request, [&](const auto&) { session.out() << result; });
+  if (!FindOtherNode(session, name, &other)) return false;
+  if (!other) return session.Call(method, request, response);
   forwarded.set_node_id(*other);
   forwarded.set_reason(request.reason());
-  admin::NodeMaintainResponse response;
-  if (session.Call(&admin::Maintenance::Stub::NodeMaintain, forwarded, &response))
-    session.out() << (session.json() ? "{}\n" : result);
+  admin::NodeMaintainResponse answer;
+  if (!session.Call(&admin::Maintenance::Stub::NodeMaintain, forwarded, &answer)) return false;
+  if constexpr (std::is_same_v<Response, admin::NodeDeleteStoreResponse>) {
+    if (answer.has_warning()) response->set_warning(answer.warning());
+  }
+  return true;
+}
+
+// Asks if the store has mail that is not imported, or if its node cannot tell.
+bool ConfirmStoreDeletion(Session& session, const std::string& name,
+                          admin::NodeMaintainRequest request) {
+  std::optional<uint64_t> other;
+  admin::StatusResponse own;
+  if (!FindOtherNode(session, name, &other) ||
+      (!other && !session.Call(&admin::Admin::Stub::Status, {}, &own)))
+    return false;
+  request.set_node_id(other.value_or(own.node_id()));
+  request.set_dry_run(true);
+  admin::NodeMaintainResponse found;
+  const grpc::Status status = session.Ask(&admin::Maintenance::Stub::NodeMaintain, request, &found);
+  // The deletion itself reports a wrong name or a missing reason.
+  if (status.ok() ? !found.has_warning()
+                  : status.error_code() == grpc::StatusCode::NOT_FOUND || request.reason().empty())
+    return true;
+  session.out() << (status.ok() ? Shown(found.warning())
+                                : "The node cannot tell whether the store's mail is imported")
+                << ".\n";
+  return Confirm(session, "Delete it");
+}
+
+void DeleteOldStore(Session& session, const CLI::App& verb, const std::string& name,
+                    const admin::NodeDeleteStoreRequest& request) {
+  admin::NodeMaintainRequest forwarded;
+  forwarded.set_action(admin::NodeMaintainRequest::DELETE_STORE);
+  forwarded.set_store(request.name());
+  forwarded.set_reason(request.reason());
+  const bool asks = ShouldAsk(session, verb);
+  admin::NodeDeleteStoreResponse response;
+  if ((asks && !ConfirmStoreDeletion(session, name, forwarded)) ||
+      !ChangeStore(session, name, &admin::Maintenance::Stub::NodeDeleteStore, request, forwarded,
+                   &response))
+    return;
+  if (response.has_warning() && !asks)
+    session.err() << "warning: deleted although " << Shown(response.warning()) << '\n';
+  if (session.json()) return session.PrintJson(response);
+  session.out() << "the old store is deleted\n";
 }
 
 void AddDeleteStore(CLI::App& node, Session& session) {
@@ -32,17 +78,15 @@ void AddDeleteStore(CLI::App& node, Session& session) {
   const auto request = std::make_shared<admin::NodeDeleteStoreRequest>();
   verb->add_option("NAME", *request->mutable_name(), "as in the problem old_store")->required();
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
+  AddYesFlag(verb);
   verb->footer(
       "This cannot be undone. First import the mail that `holdfast overview` names\n"
-      "(docs/runbooks/lost-node.md).\n"
+      "(docs/runbooks/lost-node.md). Until then, a terminal gets a question and a script a "
+      "warning.\n"
       "Examples:\n"
       "  holdfast node delete-store kept-before-rebuild-1 --reason 'its mail is imported'");
-  session.OnOneNode(verb, [&session, request](const std::string& name) {
-    admin::NodeMaintainRequest forwarded;
-    forwarded.set_action(admin::NodeMaintainRequest::DELETE_STORE);
-    forwarded.set_store(request->name());
-    ChangeStore(session, name, &admin::Maintenance::Stub::NodeDeleteStore, *request, forwarded,
-                "the old store is deleted\n");
+  session.OnOneNode(verb, [&session, verb, request](const std::string& name) {
+    DeleteOldStore(session, *verb, name, *request);
   });
 }
 
@@ -70,9 +114,13 @@ void AddRebuild(CLI::App& node, Session& session) {
     forwarded.set_action(admin::NodeMaintainRequest::REBUILD);
     forwarded.set_again(request->again());
     forwarded.set_discard(request->discard());
-    ChangeStore(session, name, &admin::Maintenance::Stub::NodeRebuild, *request, forwarded,
-                "the node asks the cluster for a rebuild; `holdfast overview` on another "
-                "node shows the progress\n");
+    admin::NodeRebuildResponse response;
+    if (!ChangeStore(session, name, &admin::Maintenance::Stub::NodeRebuild, *request, forwarded,
+                     &response))
+      return;
+    if (session.json()) return session.PrintJson(response);
+    session.out() << "the node asks the cluster for a rebuild; `holdfast overview` on another "
+                     "node shows the progress\n";
   });
   AddDeleteStore(node, session);
 }

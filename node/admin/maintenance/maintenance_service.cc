@@ -26,7 +26,9 @@
 #include "node/common/error_detail.h"
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
+#include "node/replication/groups/fresh_rows.h"
 #include "node/runtime/cluster/rebuild_duties.h"
+#include "node/runtime/store/kept_mail.h"
 #include "node/runtime/store/rebuild_files.h"
 #include "node/runtime/store/store_rebuild.h"
 #include "proto/maintenance.grpc.pb.h"
@@ -40,6 +42,7 @@ constexpr uint32_t kDrainLockSeconds = 20;
 // Leadership transfers make a group look leaderless for a moment.
 constexpr absl::Duration kHealthPatience = absl::Seconds(5);
 constexpr absl::Duration kDrainAuditTime = absl::Seconds(1);
+constexpr absl::Duration kImportCatchUpTime = absl::Seconds(2);
 constexpr absl::Duration kStuckBeforeRebuild = absl::Minutes(5);
 constexpr std::chrono::milliseconds kMaintenancePoll(50);
 
@@ -272,7 +275,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
         return RestartForOperator(call, request, response);
       case admin::NodeMaintainRequest::REBUILD:
       case admin::NodeMaintainRequest::DELETE_STORE:
-        return MaintainStore(call, request);
+        return MaintainStore(call, request, response);
       default:
         return InvalidInput("action",
                             "the action must be DRAIN, UNDRAIN, RESTART, REBUILD or DELETE_STORE");
@@ -282,14 +285,14 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     return absl::OkStatus();
   }
 
-  absl::Status MaintainStore(AdminCall call, const admin::NodeMaintainRequest& asked) {
-    if (asked.dry_run()) return InvalidInput("dry_run", "this action has no dry run");
+  absl::Status MaintainStore(AdminCall call, const admin::NodeMaintainRequest& asked,
+                             admin::NodeMaintainResponse* response) {
+    const bool deletes = asked.action() == admin::NodeMaintainRequest::DELETE_STORE;
+    if (asked.dry_run() && !deletes) return InvalidInput("dry_run", "this action has no dry run");
     if (asked.reason().empty()) return InvalidInput("reason", "this action needs a reason");
-    if (asked.action() == admin::NodeMaintainRequest::DELETE_STORE) {
+    if (deletes) {
       call.action = "node delete-store";
-      admin::NodeDeleteStoreRequest request;
-      request.set_name(asked.store());
-      return DeleteKeptStore(call, request, nullptr);
+      return DeleteNamedStore(call, asked.store(), asked.dry_run(), response);
     }
     HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kRebuilds));
     admin::NodeRebuildRequest request;
@@ -413,13 +416,26 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
   }
 
   absl::Status DeleteKeptStore(const AdminCall& call, const admin::NodeDeleteStoreRequest& asked,
-                               admin::NodeDeleteStoreResponse*) {
+                               admin::NodeDeleteStoreResponse* response) {
+    return DeleteNamedStore(call, asked.name(), /*dry_run=*/false, response);
+  }
+
+  template <typename Response>
+  absl::Status DeleteNamedStore(const AdminCall& call, const std::string& asked, bool dry_run,
+                                Response* response) {
     std::string names;
     for (const std::string& path : KeptStores(parts_.settings.data_dir)) {
       const std::string name = std::filesystem::path(path).filename();
       names += format("{}{}", names.empty() ? "" : ", ", name);
-      if (name != asked.name()) continue;
-      HOLDFAST_RETURN_IF_ERROR(Audit(call, ": " + name));
+      if (name != asked) continue;
+      std::vector<GroupId> groups;
+      for (uint32_t group = 1; group <= parts_.queue_groups; ++group) groups.emplace_back(group);
+      // The import may just have ended. A late group can only cause a needless warning.
+      (void)FreshRowsOf(parts_).Wait(groups, kImportCatchUpTime);
+      const std::string warning = KeptMail(parts_, path).DeletionWarning();
+      if (!warning.empty()) response->set_warning(warning);
+      if (dry_run) return absl::OkStatus();
+      HOLDFAST_RETURN_IF_ERROR(Audit(call, ": " + (warning.empty() ? name : warning)));
       HOLDFAST_RETURN_IF_ERROR(DeleteStore(path));
       if (KeptStores(parts_.settings.data_dir).empty())
         parts_.health.Report({Problem::kOldStore, "", ""});

@@ -18,6 +18,7 @@
 #include "node/replication/groups/fresh_rows.h"
 #include "node/replication/groups/propose_and_wait.h"
 #include "node/replication/groups/queue_readers.h"
+#include "node/runtime/store/kept_mail.h"
 #include "node/runtime/store/salvage_files.h"
 #include "proto/command.pb.h"
 #include "proto/queue_rows.pb.h"
@@ -28,21 +29,12 @@
 namespace holdfast::node {
 namespace {
 
-constexpr absl::Duration kImportsRememberedFor = absl::Hours(30 * 24);
 constexpr absl::Duration kImportAuditInterval = absl::Minutes(10);
 constexpr absl::Duration kImportLeaderWait = absl::Seconds(10);
 constexpr size_t kImportedPieceBytesMax = size_t{1} << 20;
 constexpr size_t kEnvelopeBytesMax = size_t{1} << 20;  // What one Raft command can hold.
 constexpr size_t kEnvelopeValuesMax = 150'000;
 constexpr uint64_t kImportedBytesMax = uint64_t{4} << 30;
-// They take the place of the user in idempotency keys. No user's name has a line break.
-constexpr std::string_view kImportedScope = "\nimported";
-constexpr std::string_view kOriginalScope = "\noriginal";
-constexpr std::string_view kReplacedScope = "\nreplaced";
-
-const std::string& OriginalIdOf(const salvage::Mail& mail) {
-  return mail.envelope().original_id().empty() ? mail.queue_id() : mail.envelope().original_id();
-}
 
 absl::Status EnvelopeTooLarge() {
   return absl::InvalidArgumentError(
@@ -243,8 +235,8 @@ absl::Status MailImport::Import(const AdminCall& call, const Reader& read,
   const bool may_be_ours = request.cluster_id().empty() ||
                            request.cluster_id() == parts_.cluster_id ||
                            !mail.envelope().original_id().empty();
-  const IdempotencyClaim first = ClaimOf(kImportedScope, mail);
-  IdempotencyClaim replacement = ClaimOf(kReplacedScope, mail);
+  const IdempotencyClaim first = ImportClaim(keys_, kImportedScope, mail);
+  IdempotencyClaim replacement = ImportClaim(keys_, kReplacedScope, mail);
   replacement.group = first.group;  // A lookup that finds nothing brings this group up to date.
   const IdempotencyClaim& claim = request.again() ? replacement : first;
   HOLDFAST_ASSIGN_OR_RETURN(auto earlier, keys_.Find(replacement, call.deadline));
@@ -282,16 +274,8 @@ absl::Status MailImport::Import(const AdminCall& call, const Reader& read,
   return DescribeSkippedImport(parts_, mail, *earlier, response);
 }
 
-// The checksum distinguishes messages to which two clusters have given the same id.
-IdempotencyClaim MailImport::ClaimOf(std::string_view scope, const salvage::Mail& mail) const {
-  IdempotencyClaim claim =
-      keys_.Claim(scope, format("{} {}", OriginalIdOf(mail), mail.content_crc32c()), "");
-  claim.keep_for = kImportsRememberedFor;
-  return claim;
-}
-
 absl::StatusOr<bool> MailImport::HasOriginal(const salvage::Mail& mail, absl::Time deadline) const {
-  const IdempotencyClaim claim = ClaimOf(kOriginalScope, mail);
+  const IdempotencyClaim claim = ImportClaim(keys_, kOriginalScope, mail);
   HOLDFAST_ASSIGN_OR_RETURN(const auto earlier, keys_.Find(claim, deadline));
   if (earlier) return true;
   HOLDFAST_RETURN_IF_ERROR(CatchUpForImport(parts_, SourceGroupOf(parts_, mail)));

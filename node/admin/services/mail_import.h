@@ -51,7 +51,6 @@ class MailImport {
                       admin::QueueImportResponse* response);
 
  private:
-  IdempotencyClaim ClaimOf(std::string_view scope, const salvage::Mail& mail) const;
   // Whether this cluster has the original message, or had it recently or at an earlier import.
   absl::StatusOr<bool> HasOriginal(const salvage::Mail& mail, absl::Time deadline) const;
   // Returns the new queue id.

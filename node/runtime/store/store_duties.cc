@@ -1,12 +1,8 @@
 #include "node/runtime/store/store_duties.h"
 
-#include <google/protobuf/util/json_util.h>
-
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 #include <optional>
-#include <sstream>
 #include <utility>
 
 #include "base/log.h"
@@ -19,7 +15,6 @@
 #include "node/runtime/store/salvage.h"
 #include "proto/salvage.pb.h"
 #include "queue/queue_view.h"
-#include "raft/storage/rocksdb_store.h"
 
 namespace holdfast::node {
 namespace {
@@ -28,20 +23,20 @@ constexpr absl::Duration kCompareTimeout = absl::Seconds(10);
 constexpr absl::Duration kSilentMemberWait = absl::Minutes(1);
 constexpr absl::Duration kExportRetry = absl::Minutes(10);
 
-std::optional<salvage::Report> ReportOfExport(const std::string& directory) {
-  std::ostringstream text;
-  text << std::ifstream(directory + "/report.json").rdbuf();
-  salvage::Report report;
-  if (!google::protobuf::util::JsonStringToMessage(text.str(), &report).ok()) return std::nullopt;
-  return report;
-}
-
-// An error of the system may end, and the export is then incomplete for no reason.
-std::string ReadErrorOf(const salvage::Report& report) {
-  for (const std::string& problem : report.problems()) {
-    if (raft::ReportsSystemError(problem)) return problem;
-  }
-  return "";
+Problem ImportedStoreProblem(const std::string& name, const salvage::Report& report) {
+  const std::string rest =
+      report.damaged() + report.mailing_recipients() == 0
+          ? ""
+          : format(
+                ". An import does not queue the rest (damaged: {}, recipients of mailings: {}); "
+                "see docs/runbooks/salvage.md first",
+                report.damaged(), report.mailing_recipients());
+  return {Problem::kOldStore,
+          "",
+          format("the old store {} has no whole message left to import (imported: {}){}", name,
+                 report.messages(), rest),
+          {"node delete-store", {name}, {{"reason", "imported"}}},
+          "; run "};
 }
 
 }  // namespace
@@ -142,13 +137,14 @@ absl::Status StoreDuties::Export(const std::string& path, const std::string& int
 
 Problem StoreDuties::ProblemOf(const std::string& path) {
   const std::string name = path.substr(path.rfind('/') + 1);
-  const std::string into = path + "/unconfirmed";
-  std::optional<salvage::Report> report = ReportOfExport(into);
+  KeptMail& mail = kept_mail_.try_emplace(path, parts_, path).first->second;
+  const std::string into = mail.directory();
+  std::optional<salvage::Report> report = mail.Report();
   Failure& failure = failed_exports_[path];
   const auto is_final = [&report] { return report && ReadErrorOf(*report).empty(); };
   if (!is_final() && parts_.clock.SinceBoot() >= failure.retry_at) {
     failure.status = Export(path, into);
-    report = ReportOfExport(into);
+    report = mail.Report();
     if (!is_final()) failure.retry_at = parts_.clock.SinceBoot() + kExportRetry;
   }
   const bool has_mail =
@@ -166,6 +162,7 @@ Problem StoreDuties::ProblemOf(const std::string& path) {
                    name),
             {"node delete-store", {name}, {{"reason", "checked"}}},
             "; run "};
+  if (is_final() && mail.IsImported()) return ImportedStoreProblem(name, *report);
   return {Problem::kOldStore,
           "",
           format("the old store {} has mail that the cluster may never have had (messages: {}, "
@@ -196,6 +193,9 @@ void StoreDuties::SettleOldStores() {
   // The problem names one store at a time, and first those with mail.
   Problem problem{Problem::kOldStore, "", ""};
   const std::vector<std::string> kept = KeptStores(parts_.settings.data_dir);
+  // A later store may get the name of a deleted one.
+  std::erase_if(kept_mail_,
+                [&kept](const auto& one) { return std::ranges::count(kept, one.first) == 0; });
   for (const std::string& path : kept) {
     problem = ProblemOf(path);
     if (problem.remedy.verb == "queue import") break;

@@ -15,6 +15,7 @@
 #include "node/common/problem.h"
 #include "node/replication/env/node_env.h"
 #include "node/replication/peers/peer_gate.h"
+#include "node/runtime/store/kept_mail.h"
 #include "node/runtime/store/store_proof.h"
 
 namespace holdfast::node {
@@ -49,6 +50,7 @@ class StoreDuties {
     absl::Duration retry_at = -absl::InfiniteDuration();
   };
   std::map<std::string, Failure> failed_exports_;
+  std::map<std::string, KeptMail> kept_mail_;
   std::atomic<bool> stopping_{false};
   ThreadContext context_{"hf-old-stores", 2};
 };

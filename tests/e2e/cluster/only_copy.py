@@ -5,6 +5,7 @@ With HOLDFAST_RELEASED_BIN, the programs of 0.5.0 in that directory also form cl
 
 import contextlib
 import os
+import pty
 import shutil
 import smtplib
 import subprocess
@@ -153,6 +154,32 @@ def two_formations_refuse_each_other(first_programs=(TODAY,) * 3):
         expect(not any("event=rebuild_began" in node.log_text() for node in world.nodes), "a rebuild began")
 
 
+def on_terminal(node, typed, *command):
+    """(exit code, all output)."""
+    ours, theirs = pty.openpty()
+    os.write(ours, typed.encode())
+    code = subprocess.call([harness.find_binary(node.client), "--socket", node.socket, *command], stdin=theirs,
+                           stdout=theirs, stderr=theirs, timeout=SECONDS)
+    os.close(theirs)
+    output = b""
+    with contextlib.suppress(OSError):
+        while piece := os.read(ours, 4096):
+            output += piece
+    os.close(ours)
+    return code, output.decode()
+
+
+def expect_deletion_is_questioned(owner, other):
+    kept = owner.data / "kept-before-rebuild-1"
+    words = "(messages that are not imported: 12, damaged messages: 1)"
+    for node, option in ((owner, ()), (other, ("--node", "1"))):
+        code, output = on_terminal(node, "n\n", "node", "delete-store", kept.name, "--reason", "test", *option)
+        expect(code != 0 and words in output and "[y/N]" in output and kept.exists(), f"{code}: {output}")
+        copy = shutil.copytree(kept, owner.directory / "copy").rename(owner.data / "kept-before-rebuild-9")
+        script = node.cli("node", "delete-store", copy.name, "--reason", "test", *option)
+        expect("warning" in script.stderr and words in script.stderr and not copy.exists(), f"{script}")
+
+
 def mail_that_restored_nodes_lack_is_kept_and_imported():
     with prepared(("node/holdfastd_level5",) * 3) as (_, world):
         first, second, third = world.nodes
@@ -175,15 +202,19 @@ def mail_that_restored_nodes_lack_is_kept_and_imported():
         expect("(messages: 12, damaged: 1," in concern["text"] and "duplicates" in concern["text"], concern["text"])
         wait_until(lambda: any('kind=old_store subject="node 1"' in node.log_text() for node in world.nodes), SECONDS,
                    "the announcement", 0.5)
-        for _ in range(2):
-            statements.paste(first, concern)
+        expect_deletion_is_questioned(first, second)
+        for node in (second, first):
+            statements.paste(node, concern)
         wait_until(lambda: first.queue()["held_messages"] == 12, SECONDS, lambda: f"held: {first.queue()}")
         change(first, "queue", "release", "--all")
         world.deliver(first, but=["m6"])
         for name in ("store", "..", "kept-before-rebuild-1/.."):
             refused = first.cli("node", "delete-store", name, "--reason", "test", check=False)
             expect(refused.returncode != 0 and "it has kept-before-rebuild-1" in refused.stderr, f"{refused}")
-        change(first, "node", "delete-store", "kept-before-rebuild-1", "--reason", "imported")
+        wait_until(lambda: "node delete-store" in statements.wait_for(second, "old_store")["command"], SECONDS,
+                   "the problem advises the deletion")
+        code, output = on_terminal(first, "y\n", "node", "delete-store", "kept-before-rebuild-1", "--reason", "test")
+        expect(code == 0 and "(damaged messages: 1)" in output, f"{code}: {output}")
         statements.wait_gone(second, "old_store")
         expect_equal(list(first.data.glob("*before-rebuild-*")), [], "old stores")
 
@@ -215,6 +246,8 @@ def a_clone_and_a_fourth_old_store_need_a_command():
         expect("node delete-store" in concern["command"], f"{concern}")
         statements.paste(second, concern)
         expect_equal(len(list(second.data.glob("kept-*"))), 2, "kept stores")
+        expect_equal(on_terminal(second, "", "node", "delete-store", "kept-before-rebuild-1", "--reason", "test"),
+                     (0, "the old store is deleted\r\n"), "a store without unconfirmed mail")
 
 
 def main():
