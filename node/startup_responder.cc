@@ -1,5 +1,6 @@
 #include "node/startup_responder.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -14,13 +15,16 @@ namespace {
 // minutes, but not all do.
 constexpr absl::Duration kSlowStart = absl::Seconds(10);
 constexpr char kStarts[] = "this node is starting";
+constexpr char kStoreIsUnusable[] = "this node cannot use its store";
 
 }  // namespace
 
 StartupResponder::StartupResponder(const Parts& parts, EarlyFacts about) : parts_(parts) {
   parts_.health.SetStarting(kStarts);
   about.reason = [this] { return std::string(Message(parts_.health.MayAccept())); };
-  admin_ = EarlyAdmin::Start(std::move(about));
+  admin_ = EarlyAdmin::Start(about);
+  if (admin_ == nullptr)
+    reason_socket_ = std::make_unique<ReasonSocket>(about.socket, about.reason);
   slow_start_ = std::make_unique<Alarm>(parts_.io, kSlowStart, [this] { OnSlowStart(); });
 }
 
@@ -38,9 +42,15 @@ void StartupResponder::OnWaiting(const std::string& why) {
 }
 
 void StartupResponder::OnOutOfService(const std::string& why) {
-  waits_.store(false);  // So that systemd gets the new status.
-  OnWaiting("this node cannot use its store");
+  const bool waited = waits_.exchange(true);
+  if (std::exchange(out_of_service_, why) == why && waited) return;
   parts_.health.SetStarting(why);
+  parts_.health.SetStartupRefusal(kStoreIsUnusable);
+  turns_away_.store(true);
+  (void)parts_.listen();  // The listener may already be accepting.
+  std::string status = format("{}: {}", kStoreIsUnusable, why);
+  std::ranges::replace(status, '\n', ' ');
+  (void)NotifySystemd(format("READY=1\nSTATUS={}", status));
 }
 
 void StartupResponder::WaitsNoMore() {
@@ -56,6 +66,7 @@ void StartupResponder::OnSlowStart() {
 
 void StartupResponder::LeaveSocket() {
   admin_.reset();
+  reason_socket_.reset();
   slow_start_.reset();
   (void)NotifySystemd("STATUS=");
 }

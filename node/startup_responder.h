@@ -15,6 +15,7 @@
 
 #include "node/admin/core/early_admin.h"
 #include "node/common/alarm.h"
+#include "node/config/reason_socket.h"
 #include "node/replication/env/node_health.h"
 
 namespace holdfast::node {
@@ -35,7 +36,7 @@ class StartupResponder {
   // Call repeatedly while the node waits for other nodes. `why` is a clause.
   void OnWaiting(const std::string& why);
   void WaitsNoMore();
-  // The same while it waits for an operator. Clients are not told `why`, which names files.
+  // The same while it waits for its store. SMTP clients are not told `why`, which names files.
   void OnOutOfService(const std::string& why);
   // Clients get 452 from the first call until the second. If STARTTLS needs the store, they get 421
   // instead, because a client that requires TLS would give up before MAIL.
@@ -54,6 +55,8 @@ class StartupResponder {
   std::atomic<bool> waits_{false};
   std::atomic<bool> turns_away_{false};
   std::unique_ptr<EarlyAdmin> admin_;
+  std::unique_ptr<ReasonSocket> reason_socket_;  // Only without `admin_`.
+  std::string out_of_service_;                   // As systemd has it.
   std::unique_ptr<Alarm> slow_start_;
 };
 

@@ -239,6 +239,7 @@ absl::Status StoreWait::Run(const absl::StatusOr<bool>& existed,
     }
     AdvanceRebuild();
     const Problem problem = CurrentProblem();
+    if (!absl::IsResourceExhausted(cause_)) node_.early->OnOutOfService(problem.text);
     node_.state.health.SetStarting(problem.text);
     node_.room.SendAbsence(AbsenceOf(problem));
     if (progress_.state == StoreRebuild::Progress::kReplaced)
