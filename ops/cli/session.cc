@@ -22,6 +22,7 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/common/version.h"
+#include "node/config/reason_socket.h"
 #include "ops/cli/output/json_numbers.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/output/where_text.h"
@@ -238,6 +239,12 @@ void Session::FailToReach(std::string_view text) {
 }
 
 bool Session::Unreachable(std::string_view why) {
+  const std::string reason = is_remote() || quiet_ ? "" : node::AskReasonSocket(options_.socket);
+  if (!reason.empty()) {
+    FailToReach(format("{}: holdfastd is running, but cannot create this socket: {}",
+                       options_.socket, reason));
+    return false;
+  }
   FailToReach(is_remote() ? format("{}: {}", options_.address, why)
                           : format("{}: {} (is holdfastd running?)", options_.socket, why));
   if (quiet_ || node_is_named_) return false;

@@ -9,12 +9,15 @@ import errno
 import itertools
 import os
 import random
+import socket
+import subprocess
 import sys
 import time
 
 import cases
 import chaos_disks
 import chaos_machines
+import harness
 import netns
 import statements
 from cases import expect, expect_equal
@@ -147,6 +150,29 @@ def the_inodes_are_used_up(site):
     expect(site.relays([node]), f"nodes 1 and 2 have no quorum\n{site.describe()}")
 
 
+def the_file_system_is_read_only_at_the_start(site):
+    """So the node cannot create its admin socket either."""
+    node, words = site.node(2), os.strerror(errno.EROFS)
+    node.power_off()
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(str(node.directory / "notify"))
+        systemd.settimeout(chaos_machines.SECONDS)
+        node.options.environment["NOTIFY_SOCKET"] = str(node.directory / "notify")
+        subprocess.run(["mount", "-o", "remount,bind,ro", node.data], check=True)
+        node.power_on()
+        while "cannot use its store" not in (state := systemd.recv(4096).decode()):
+            pass
+    expect(words in state, f"systemd gets {state!r}")
+    # On its machine, because the reason comes through a socket in the network namespace.
+    status = subprocess.run([*node.options.enter, harness.find_binary(node.client), "--socket", node.socket, "status"],
+                            capture_output=True, text=True, check=False)
+    expect(status.returncode == 3 and words in status.stderr and "running?" not in status.stderr, f"{status}")
+    subprocess.run(["mount", "-o", "remount,bind,rw", node.data], check=True)
+    site.wait_redundant()
+    site.wait(lambda: node.cli("status", check=False).returncode == 0, "the admin socket exists")
+    expect_no_rebuild(site)
+
+
 def on_a_new_site(links, case, *arguments):
     with chaos_machines.started(links) as site:
         site.enqueue(6)
@@ -172,7 +198,8 @@ def main():
                            f"{operation.name} fails with {errno.errorcode[error]}", on_a_new_site, links,
                            an_operation_fails, operation, error)
         for case in (syncs_fail_on_all_nodes, what_failed_to_sync_is_written_again, a_table_cannot_be_read,
-                     the_inodes_are_used_up, no_file_can_be_read_for_over_a_minute):
+                     the_inodes_are_used_up, the_file_system_is_read_only_at_the_start,
+                     no_file_can_be_read_for_over_a_minute):
             run = counter.run_long if case is no_file_can_be_read_for_over_a_minute else counter.run
             run(case.__name__.replace("_", " "), on_a_new_site, links, case)
     return counter.finish()
