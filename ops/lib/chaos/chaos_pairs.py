@@ -129,8 +129,8 @@ class DeletedFiles(MachineFault):
                 path.unlink(missing_ok=True)
 
     def check_restored(self) -> bool:
-        results = re.findall(r" event=store_file_lost .*result=(\S+)", self.node.log_text())
-        self.is_restored = set(results) == {"restored"}
+        results = dict(re.findall(r" event=store_file_lost .*file=(\S+) result=(\S+)", self.node.log_text()))
+        self.is_restored = set(results.values()) == {"restored"}
         return self.is_restored
 
     def end(self) -> None:
