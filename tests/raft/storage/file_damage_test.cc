@@ -209,15 +209,15 @@ TEST_F(FileDamageTest, ZerosInALogThatAnEarlierStartHasRecoveredAreHarmless) {
   EXPECT_EQ(world_.Open().status(), absl::OkStatus());
 }
 
-TEST_F(FileDamageTest, VerificationFindsATruncatedManifest) {
+TEST_F(FileDamageTest, VerificationRestoresATruncatedManifest) {
   Stop();
   Start();
   EXPECT_TRUE(Verify().damaged.empty());
   const std::string path = Find("MANIFEST");
-  std::filesystem::resize_file(path, Bytes(path).size() - 1);
-  const FileCheck check = Verify();
-  ASSERT_EQ(check.damaged.size(), 1u);
-  EXPECT_TRUE(check.damaged[0].starts_with(path));
+  const std::string whole = Bytes(path);
+  std::filesystem::resize_file(path, whole.size() - 1);
+  EXPECT_TRUE(Verify().damaged.empty());
+  EXPECT_TRUE(Bytes(path).starts_with(whole));
 }
 
 TEST_F(FileDamageTest, AScanReportsTheDamagedFirstBlockOfALaterTable) {
