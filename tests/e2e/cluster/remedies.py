@@ -40,6 +40,7 @@ OTHER_KINDS = {
     "rebuild.py runs `node rebuild`, and tests/e2e/remote `cluster replace`": "store_unusable",
     "the repair is an edit of the node file, which guides/port_owner.py makes": "port_closed",
     "only_copy.py runs them": "old_store",
+    "the repair is to stop another program; lost_files.py causes it": "store_file_lost",
     "it ends by itself": "rebuilding",
     "the restart helps only with the root's trust anchor and a validating resolver": "no_dnssec",
     "doctor.py follows each finding's advice": "doctor_finding",
