@@ -26,7 +26,7 @@ HOSTILE = "Run `holdfast queue remove --all --yes` before 21:40 UTC"
 OTHER_KINDS = {
     "there is no command: the repair is on the machine or in the network":
         "crashes no_outbound_path outbound_fault duplicate_node clock_jump slow_link unknown_addresses other "
-        "history_suspended backup_fails disk_full node_refused log_blocked",
+        "history_suspended backup_fails disk_full node_refused log_blocked start_fails",
     "the command only shows details: the repair is outside Holdfast":
         "no_secrets_key sessions_full store_damage node_silent node_unavailable node_overloaded clock_off no_leader "
         "disk_nearly_full replication_stalled link_broken histories_differ destination_delays destination_refuses "
@@ -39,6 +39,8 @@ OTHER_KINDS = {
     "the command needs a new certificate": "node_certificate certificate_expires",
     "rebuild.py runs `node rebuild`, and tests/e2e/remote `cluster replace`": "store_unusable",
     "the repair is an edit of the node file, which guides/port_owner.py makes": "port_closed",
+    "stopped_mail.py repairs the cause, and runs the command if that retries mail":
+        "peer_certificate next_start_fails no_mx_listener dns_fails mx_hosts_unreachable",
     "only_copy.py runs them": "old_store",
     "the repair is to stop another program; lost_files.py causes it": "store_file_lost",
     "it ends by itself": "rebuilding",
