@@ -26,9 +26,10 @@ Deferral DeferralOf(const queue::Reply& reply, absl::Time at) {
   Deferral deferral{ReplyLine(reply.code, reply.text), reply.remote.substr(0, kReplyLineBytesMax),
                     Deferral::Kind::kReply, at};
   if (reply.code == 0) {
-    // RFC 3463 3.5: no answer from host.
-    deferral.kind =
-        reply.enhanced == "4.4.1" ? Deferral::Kind::kUnreachable : Deferral::Kind::kNoReply;
+    // RFC 3463 3.5: no answer from host, and directory server failure.
+    deferral.kind = reply.enhanced == "4.4.1"   ? Deferral::Kind::kUnreachable
+                    : reply.enhanced == "4.4.3" ? Deferral::Kind::kDns
+                                                : Deferral::Kind::kNoReply;
   }
   return deferral;
 }

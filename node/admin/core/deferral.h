@@ -19,7 +19,8 @@ struct Deferral {
   enum class Kind {
     kReply,        // The remote host replied with a 4yz.
     kUnreachable,  // No connection could be made.
-    kNoReply,      // Any other failure without a reply: DNS, TLS, a timeout.
+    kNoReply,      // Any other failure without a reply: TLS, a timeout.
+    kDns,          // A lookup of the next hop has failed. The numbers are stored.
   };
   std::string text;         // "421 4.7.0 ...", "Connection refused". Empty: there was no deferral.
   std::string remote = {};  // "mx1.example.net [192.0.2.1]:25"; may be empty.

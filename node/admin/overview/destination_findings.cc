@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <string_view>
 #include <tuple>
 #include <utility>
@@ -23,8 +24,12 @@ constexpr absl::Duration kLong = absl::Minutes(15);
 constexpr absl::Duration kVeryLong = absl::Hours(1);
 constexpr absl::Duration kThrottledLong = absl::Minutes(3);
 constexpr size_t kConcernsMax = 10;
+// Fewer domains may well be broken each by itself.
+constexpr size_t kGeneralFailuresMin = 5;
+// More than the inaccuracy of DestinationFacts::oldest.
+constexpr absl::Duration kComparedPeriod = absl::Minutes(2);
 
-// kNextHop: the concern about its next hop covers it.
+// kNextHop: the concern about an Outage covers it.
 enum class Trouble { kNone, kStuck, kSlow, kRefuses, kNextHop };
 
 struct DestinationVerdict {
@@ -32,7 +37,7 @@ struct DestinationVerdict {
   admin::Mood mood = admin::WELL;
 };
 
-// A next hop that fails for several destinations.
+// A next hop that fails for several destinations, or a failure of all MX hosts.
 struct Outage {
   const Deferral* cause = nullptr;           // The last deferral there.
   const DestinationFacts* latest = nullptr;  // The destination that had it.
@@ -41,10 +46,23 @@ struct Outage {
   uint64_t failed = 0;  // Destinations that were attempted; the others wait for the backoff.
   uint64_t recipients = 0;
   absl::Time oldest = absl::InfiniteFuture();
+  bool is_general = false;
 
-  bool unreachable() const { return cause->kind == Deferral::Kind::kUnreachable; }
+  // Of an MX host, a failed lookup concerns the domain and not the host.
+  bool unresolved() const {
+    return cause->kind == Deferral::Kind::kDns && (is_general || !latest->by_mx);
+  }
+  bool unreachable() const { return cause->kind == Deferral::Kind::kUnreachable || unresolved(); }
+  void Add(const DestinationFacts& one) {
+    ++destinations;
+    failed += !one.deferral.text.empty();
+    recipients += one.waiting;
+    oldest = std::min(oldest, one.oldest);
+  }
 };
+// By next hop.
 using Outages = std::map<std::string_view, Outage>;
+constexpr std::string_view kAllMxHosts = "*";
 
 // Fewer recipients than this do not matter on this relay.
 uint64_t FewOf(const std::vector<DestinationFacts>& all) {
@@ -78,6 +96,7 @@ bool NeedsRepair(const DestinationFacts& one) {
 
 // A receiver that only defers mail is not critical, however many domains it serves.
 admin::Mood MoodOf(const Outage& outage) {
+  if (outage.is_general) return admin::TROUBLE;
   const bool has_stopped = outage.unreachable() || NeedsRepair(*outage.latest);
   return has_stopped && outage.recipients >= kMany ? admin::TROUBLE : admin::ATTENTION;
 }
@@ -89,15 +108,74 @@ bool AwaitsDelivery(const DestinationFacts& one, absl::Time now) {
 bool IsPartOf(const Outage& outage, const DestinationFacts& one, absl::Time now) {
   if (outage.cause == nullptr || !AwaitsDelivery(one, now) || one.login_refused) return false;
   if (one.primary_is_down) return false;
+  if (outage.is_general) return one.by_mx && one.deferral.kind == outage.cause->kind;
   return outage.unreachable() || one.deferral.text.empty() ||
          one.deferral.text == outage.cause->text ||
          (NeedsRepair(one) && NeedsRepair(*outage.latest));
 }
 
-Outages FindOutages(const std::vector<DestinationFacts>& all, uint64_t few, absl::Time now) {
-  Outages outages;
+// Null if it is part of none.
+const Outage* OutageOf(const Outages& outages, const DestinationFacts& one, absl::Time now) {
+  for (const std::string_view key : {kAllMxHosts, std::string_view(one.next_hop)}) {
+    const auto found = outages.find(key);
+    if (found != outages.end() && IsPartOf(found->second, one, now)) return &found->second;
+  }
+  return nullptr;
+}
+
+absl::Time LastReplyOf(const DestinationFacts& one) {
+  const bool is_reply = one.deferral.kind == Deferral::Kind::kReply;
+  return is_reply ? std::max(one.last_final, one.deferral.at) : one.last_final;
+}
+
+// Every relay has mail for dead domains, whose retries are all that happens in a quiet hour. So a
+// domain counts only if it still worked, or got its mail, when the last MX host replied. These
+// must outnumber the domains that replied then.
+bool StopsAllMxHosts(Deferral::Kind kind, const std::vector<DestinationFacts>& all,
+                     absl::Time last_reply, absl::Time complete_since, absl::Time now) {
+  const absl::Time from = std::max(last_reply - kComparedPeriod, complete_since);
+  std::set<std::string_view> failing;
+  size_t working = 0;
   for (const DestinationFacts& one : all) {
-    if (one.next_hop.empty()) continue;
+    if (!one.by_mx) continue;
+    if (one.deferral.kind != kind || one.deferral.at <= last_reply) {
+      working += LastReplyOf(one) > from;
+    } else if (AwaitsDelivery(one, now) && std::max(one.oldest, one.last_final) > from) {
+      const bool by_host = kind == Deferral::Kind::kUnreachable && !one.next_hop.empty();
+      failing.insert(by_host ? one.next_hop : one.name);
+    }
+  }
+  return failing.size() >= kGeneralFailuresMin && failing.size() > working;
+}
+
+// Empty, or the outage of kAllMxHosts.
+Outages FindGeneralOutage(const std::vector<DestinationFacts>& all, absl::Time complete_since,
+                          absl::Time now) {
+  absl::Time last_reply = absl::InfinitePast();
+  for (const DestinationFacts& one : all) {
+    if (one.by_mx) last_reply = std::max(last_reply, LastReplyOf(one));
+  }
+  for (const Deferral::Kind kind : {Deferral::Kind::kDns, Deferral::Kind::kUnreachable}) {
+    if (!StopsAllMxHosts(kind, all, last_reply, complete_since, now)) continue;
+    Outage outage{.is_general = true};
+    for (const DestinationFacts& one : all) {
+      if (!one.by_mx || one.deferral.kind != kind || !AwaitsDelivery(one, now)) continue;
+      outage.Add(one);
+      if (outage.cause != nullptr && one.deferral.at <= outage.cause->at) continue;
+      outage.cause = &one.deferral;
+      outage.latest = &one;
+    }
+    return {{kAllMxHosts, outage}};
+  }
+  return {};
+}
+
+Outages FindOutages(const std::vector<DestinationFacts>& all, absl::Time complete_since,
+                    absl::Time now) {
+  const Outages general = FindGeneralOutage(all, complete_since, now);
+  Outages outages = general;
+  for (const DestinationFacts& one : all) {
+    if (one.next_hop.empty() || OutageOf(general, one, now) != nullptr) continue;
     Outage& outage = outages[one.next_hop];
     outage.last_final = std::max(outage.last_final, one.last_final);
     if (one.deferral.text.empty()) continue;
@@ -107,16 +185,12 @@ Outages FindOutages(const std::vector<DestinationFacts>& all, uint64_t few, absl
     }
   }
   for (const DestinationFacts& one : all) {
-    const auto found = outages.find(one.next_hop);
-    if (found == outages.end() || !IsPartOf(found->second, one, now)) continue;
-    Outage& outage = found->second;
-    ++outage.destinations;
-    outage.failed += !one.deferral.text.empty();
-    outage.recipients += one.waiting;
-    outage.oldest = std::min(outage.oldest, one.oldest);
+    const Outage* const outage = OutageOf(outages, one, now);
+    if (outage != nullptr && !outage->is_general) outages[one.next_hop].Add(one);
   }
-  std::erase_if(outages, [few](const auto& entry) {
+  std::erase_if(outages, [few = FewOf(all)](const auto& entry) {
     const Outage& outage = entry.second;
+    if (outage.is_general) return false;
     if (outage.destinations < 2 || outage.cause->at <= outage.last_final) return true;
     if (outage.unreachable()) return outage.recipients < few;
     return outage.failed < 2 || outage.recipients < kMany || IsGreylisting(*outage.latest);
@@ -188,9 +262,8 @@ std::vector<Judged> JudgeAll(const std::vector<DestinationFacts>& all, const Out
   std::vector<Judged> judged;
   judged.reserve(all.size());
   for (const DestinationFacts& one : all) {
-    const auto found = outages.find(one.next_hop);
-    if (found != outages.end() && IsPartOf(found->second, one, now)) {
-      judged.push_back({&one, {Trouble::kNextHop, MoodOf(found->second)}, &found->second});
+    if (const Outage* const outage = OutageOf(outages, one, now)) {
+      judged.push_back({&one, {Trouble::kNextHop, MoodOf(*outage)}, outage});
     } else {
       judged.push_back({&one, Judge(one, few, now)});
     }
@@ -203,7 +276,7 @@ std::vector<Judged> JudgeAll(const std::vector<DestinationFacts>& all, const Out
 // A deferral explains queued mail, and a bounce explains bounces.
 const std::string& CauseOf(const Judged& one) {
   const DestinationFacts& facts = *one.facts;
-  if (one.outage != nullptr) return one.outage->cause->text;
+  if (one.outage != nullptr && !one.outage->is_general) return one.outage->cause->text;
   if (one.verdict.trouble == Trouble::kRefuses) return facts.bounce;
   if (facts.waiting == 0) return facts.bounce.empty() ? facts.deferral.text : facts.bounce;
   return facts.login_refused || facts.deferral.text.empty() ? facts.held_up : facts.deferral.text;
@@ -249,10 +322,22 @@ void AddDestinationConcern(const Judged& one, absl::Time now, admin::OverviewRes
 void AddOutageConcern(std::string_view next_hop, const Outage& outage, absl::Time now,
                       admin::OverviewResponse* response) {
   const std::string name(next_hop);
+  const std::string mail = format("{} in {}: {}", FormatCount(outage.recipients, "recipient"),
+                                  FormatCount(outage.destinations, "domain"), outage.cause->text);
+  if (outage.is_general || (outage.unresolved() && MoodOf(outage) == admin::TROUBLE)) {
+    Problem problem{Problem::kDnsFails, "", "DNS lookups fail: " + mail, {"queue retry"}};
+    if (!outage.unresolved())
+      problem = {Problem::kMxHostsUnreachable, "", "no MX host is reachable: " + mail,
+                 problem.remedy};
+    problem.remedy.options = {outage.is_general ? Remedy::Option{"all"}
+                                                : Remedy::Option{"next-hop", name}};
+    admin::Concern& concern = AddConcern(problem, response);
+    if (outage.unresolved()) concern.set_subject("DNS");
+    if (outage.oldest <= now) SetTimestamp(outage.oldest, concern.mutable_since());
+    return;
+  }
   const std::string text =
-      format("next hop {}: {} in {}: {}", outage.unreachable() ? "is unreachable" : "defers mail",
-             FormatCount(outage.recipients, "recipient"),
-             FormatCount(outage.destinations, "domain"), outage.cause->text);
+      format("next hop {}: {}", outage.unreachable() ? "is unreachable" : "defers mail", mail);
   const Remedy remedy{
       outage.unreachable() ? "queue retry" : "queue list", {}, {{"next-hop", name}}};
   admin::Concern& concern = AddConcern({Problem::kNextHopFails, name, text, remedy}, response);
@@ -271,7 +356,8 @@ void AddConcerns(const std::vector<Judged>& all, const Outages& outages, absl::T
   std::vector<const Outages::value_type*> largest;
   for (const auto& outage : outages) largest.push_back(&outage);
   std::stable_sort(largest.begin(), largest.end(), [](const auto* one, const auto* other) {
-    return one->second.recipients > other->second.recipients;
+    return std::pair(one->second.is_general, one->second.recipients) >
+           std::pair(other->second.is_general, other->second.recipients);
   });
   size_t added = 0;
   uint64_t more = 0;
@@ -333,8 +419,9 @@ std::vector<size_t> WorstDestinations(const std::vector<DestinationFacts>& all, 
 }
 
 void SummarizeDestinations(const std::vector<DestinationFacts>& all, absl::Time now,
-                           size_t destinations_max, admin::OverviewResponse* response) {
-  const Outages outages = FindOutages(all, FewOf(all), now);
+                           size_t destinations_max, admin::OverviewResponse* response,
+                           absl::Time complete_since) {
+  const Outages outages = FindOutages(all, complete_since, now);
   const std::vector<Judged> judged =
       JudgeAll(all, outages, now, std::max(destinations_max, kConcernsMax));
   AddConcerns(judged, outages, now, response);

@@ -1,7 +1,8 @@
 // node/admin/overview/destination_findings.h
 // Decides which destinations and next hops need attention. Greylisting does not, nor does one dead
 // domain among thousands that work; on a relay with ten messages a day, one stuck message does.
-// A failing next hop is reported once, instead of each destination behind it.
+// A failing next hop is reported once, instead of each destination behind it. So is a failure of
+// DNS or of the network that stops the mail of all domains.
 // Threads: pure functions.
 #pragma once
 
@@ -29,6 +30,7 @@ struct DestinationFacts {
   std::string bounce;                            // The most common reply of the hour's bounces.
   absl::Time last_final = absl::InfinitePast();  // The last delivery or rejection.
   std::string next_hop;                          // See NextHopName(); may be empty.
+  bool by_mx = false;                            // Its route leads to its own MX hosts.
   std::string held_up;                           // See WaitText::waits_for.
   bool login_refused = false;                    // `held_up` says why; reported separately.
   bool primary_is_down = false;                  // Of a hosted domain; reported separately.
@@ -39,8 +41,10 @@ struct DestinationFacts {
 };
 
 // Adds the concerns, and at most `destinations_max` destinations, those with problems first.
+// `complete_since`: `all` has every destination that has accepted or rejected mail since then.
 void SummarizeDestinations(const std::vector<DestinationFacts>& all, absl::Time now,
-                           size_t destinations_max, admin::OverviewResponse* response);
+                           size_t destinations_max, admin::OverviewResponse* response,
+                           absl::Time complete_since = absl::InfinitePast());
 
 // Indexes in `all` of the destinations that would be listed first.
 std::vector<size_t> WorstDestinations(const std::vector<DestinationFacts>& all, absl::Time now,

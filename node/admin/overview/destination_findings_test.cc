@@ -162,6 +162,84 @@ TEST(DestinationFindingsTest, ANextHopThatDefersAllMailIsOneConcern) {
   EXPECT_EQ(Look(BehindOneHost("450 Greylisted", Deferral::Kind::kReply)).concerns_size(), 0);
 }
 
+// Each has one recipient, whose attempt has just failed.
+std::vector<DestinationFacts> FailingDomains(int count, Deferral::Kind kind, absl::Duration age) {
+  std::vector<DestinationFacts> all;
+  for (int i = 0; i < count; ++i) {
+    all.push_back(Waits(format("d{}.test", i), 1, age, {.deferred = 1}, "no answer"));
+    all.back().deferral.kind = kind;
+    all.back().by_mx = true;
+  }
+  return all;
+}
+
+std::vector<DestinationFacts> WithDeliveries(std::vector<DestinationFacts> all, int domains,
+                                             absl::Duration ago, bool by_mx = true) {
+  for (int i = 0; i < domains; ++i) {
+    all.push_back(Waits(format("fine{}.test", i), 0, {}, {.delivered = 1}, ""));
+    all.back().last_final = kFindingTime - ago;
+    all.back().by_mx = by_mx;
+  }
+  return all;
+}
+
+std::string CriticalKinds(const std::vector<DestinationFacts>& all,
+                          absl::Time complete_since = absl::InfinitePast()) {
+  admin::OverviewResponse response;
+  SummarizeDestinations(all, kFindingTime, 20, &response, complete_since);
+  std::string kinds;
+  for (const admin::Concern& one : response.concerns()) {
+    if (one.mood() == admin::TROUBLE) kinds += one.kind();
+  }
+  return kinds;
+}
+
+TEST(DestinationFindingsTest, DnsThatFailsForAllDomainsIsOneCriticalConcern) {
+  std::vector<DestinationFacts> all = FailingDomains(20, Deferral::Kind::kDns, absl::Minutes(20));
+  for (DestinationFacts& one : all) one.next_hop = "mx.provider.test";  // Of earlier deliveries.
+  const admin::OverviewResponse response = Look(WithDeliveries(all, 3, absl::Minutes(21)));
+  ASSERT_EQ(response.concerns_size(), 1);
+  EXPECT_EQ(response.concerns(0).mood(), admin::TROUBLE);
+  EXPECT_EQ(response.concerns(0).text(),
+            "DNS lookups fail: 20 recipients in 20 domains: no answer");
+  EXPECT_EQ(response.concerns(0).command(), "holdfast queue retry --all");
+  EXPECT_EQ(CriticalKinds(WithDeliveries(all, 1, -absl::Seconds(1))), "") << "DNS is back";
+  EXPECT_EQ(CriticalKinds(WithDeliveries(all, 30, -absl::Seconds(1), /*by_mx=*/false)), "dns_fails")
+      << "a route to an address needs no DNS";
+}
+
+TEST(DestinationFindingsTest, DomainsThatWorkedUntilDnsFailedCountHoweverOldTheirMailIs) {
+  std::vector<DestinationFacts> all = FailingDomains(8, Deferral::Kind::kDns, absl::Hours(2));
+  for (DestinationFacts& one : all) one.last_final = kFindingTime - absl::Minutes(1);
+  EXPECT_EQ(CriticalKinds(all), "dns_fails");
+}
+
+TEST(DestinationFindingsTest, DeadDomainsAreNoGeneralFailure) {
+  for (const Deferral::Kind kind : {Deferral::Kind::kDns, Deferral::Kind::kUnreachable}) {
+    std::vector<DestinationFacts> one = FailingDomains(1, kind, absl::Minutes(1));
+    one[0].waiting = 5000;
+    EXPECT_EQ(CriticalKinds(one), "");
+    const std::vector<DestinationFacts> fresh = FailingDomains(20, kind, absl::Minutes(1));
+    EXPECT_EQ(CriticalKinds(WithDeliveries(fresh, 200, absl::Seconds(30))), "")
+        << "after a mailing";
+    const std::vector<DestinationFacts> old = FailingDomains(20, kind, absl::Hours(9));
+    EXPECT_EQ(CriticalKinds(WithDeliveries(old, 1, absl::Minutes(30))), "") << "in a quiet hour";
+    EXPECT_EQ(CriticalKinds(old, kFindingTime - absl::Hours(8)), "") << "in a quiet night";
+  }
+}
+
+TEST(DestinationFindingsTest, ABlockedPortIsToldFromOneUnreachableHost) {
+  std::vector<DestinationFacts> all = FailingDomains(9, Deferral::Kind::kUnreachable, {});
+  for (DestinationFacts& one : all) one.next_hop = "mx." + one.name;
+  EXPECT_EQ(CriticalKinds(all), "mx_hosts_unreachable");
+  for (DestinationFacts& one : all) one.next_hop = "mx.provider.test";
+  EXPECT_EQ(CriticalKinds(all), "");
+}
+
+TEST(DestinationFindingsTest, ASmarthostThatCannotBeResolvedIsAFailureOfDns) {
+  EXPECT_EQ(CriticalKinds(BehindOneHost("lookup failed", Deferral::Kind::kDns)), "dns_fails");
+}
+
 TEST(DestinationFindingsTest, AnUnreachableDestinationIsNeverShownAsHealthy) {
   DestinationFacts dead = Waits("dead.test", 1, absl::Minutes(1), {}, "Connection refused");
   dead.deferral.kind = Deferral::Kind::kUnreachable;

@@ -50,6 +50,18 @@ void FillDay(const MailFigures::Day& day, absl::Time now, admin::TrafficDay* to)
   }
 }
 
+// A destination without mail is forgotten after about an hour, but the totals show whether there
+// was one.
+absl::Time DestinationsCompleteSince(const MailFigures::Day& day, absl::Time now) {
+  using Day = MailFigures::Day;
+  int64_t number = Day::NumberOf(now);
+  for (const int64_t first = number - static_cast<int64_t>(Day::kSlots); number > first; --number) {
+    const Day::Slot slot = day.At(number);
+    if (slot.missing || slot.counts.delivered + slot.counts.bounced > 0) break;
+  }
+  return std::min(Day::BeginOf(number + 1), now - absl::Minutes(45));
+}
+
 void FillWaiting(const QueueByDestination& queue, const admin::QueueCounts& counts,
                  admin::WaitingMail* waiting) {
   waiting->set_messages(counts.messages());
@@ -120,6 +132,7 @@ std::vector<DestinationFacts> OverviewMaker::Destinations(const QueueByDestinati
     to->reply_rules = {policy, &policy->settings().reply_rules};
     const RouteSettings& route = policy->RouteFor(to->name);
     to->next_hop = NextHopName(route, remote);
+    to->by_mx = route.kind == NextHopKind::kMx;
     const std::optional<WaitText> wait = LoginWait(logins, route);
     to->login_refused = wait.has_value();
     if (wait) to->held_up = wait->waits_for;
@@ -338,7 +351,9 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestina
   AskAbout(&destinations, now);
   admin::OverviewResponse pauses;
   SummarizePauses(now, &destinations, &pauses);
-  SummarizeDestinations(destinations, now, kDestinationsMax, &response);
+  const absl::Time complete_since = parts_.figures.Ask(
+      [now](const MailFigures& all) { return DestinationsCompleteSince(all.day(), now); });
+  SummarizeDestinations(destinations, now, kDestinationsMax, &response, complete_since);
   for (admin::Concern& one : *pauses.mutable_concerns()) {
     // A pause by the guard is already reported for its primary.
     const auto same = [&one](const admin::Concern& other) {
