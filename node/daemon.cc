@@ -6,14 +6,17 @@
 
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <memory>
+#include <thread>
 
 #include <filesystem>
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/log_writer.h"
 #include "base/status.h"
+#include "node/admin/core/peer_findings.h"
 #include "node/admin/maintenance/member_file.h"
 #include "node/common/guarded_clock.h"
 #include "node/config/config_reader.h"
@@ -21,6 +24,8 @@
 #include "node/config/process.h"
 #include "node/node.h"
 #include "node/open_files.h"
+#include "node/replication/peers/peer_room.h"
+#include "node/runtime/store/node_store.h"
 #include "node/standalone.h"
 
 namespace holdfast::node {
@@ -29,6 +34,8 @@ namespace {
 constexpr int kFatal = 1;
 constexpr int kBadConfiguration = 2;
 constexpr int kReexecute = -1;  // Not an exit code.
+constexpr absl::Duration kFailureReportTimeout = absl::Seconds(2);
+constexpr std::chrono::milliseconds kFailureReportPoll(20);
 
 int Refuse(int code, const absl::Status& status) {
   FinishLog(format("holdfastd: {}\n", Message(status)));
@@ -153,9 +160,26 @@ absl::Status TakeDataDirectory(const NodeSettings& settings) {
   return absl::OkStatus();
 }
 
+// StoreWait has told the peers of a store that is damaged or missing, with its remedy.
+bool IsReportedLoss(const absl::Status& error, const NodeSettings& settings) {
+  return absl::IsDataLoss(error) || (absl::IsFailedPrecondition(error) &&
+                                     !NodeStoreExists(settings, ProcessClock()).value_or(true));
+}
+
+// Returns at a signal to stop.
+void ServeSignals(const sigset_t& signals, const std::function<void()>& reload) {
+  while (true) {
+    int number = 0;
+    if (sigwait(&signals, &number) != 0) continue;
+    if (number != SIGHUP) return;
+    reload();
+  }
+}
+
+// `unreported`: gets the error of a failed start, unless the peers know it.
 int RunNode(const ConfigResult<NodeSettings>& config, const std::string& config_text,
             const std::string& config_file, LevelRange levels,
-            std::span<const ConsoleFile> console_files) {
+            std::span<const ConsoleFile> console_files, absl::Status& unreported) {
   const NodeSettings settings =
       config_file.empty() ? AsStandalone(config.settings) : config.settings;
   const sigset_t signals = BlockSignals();
@@ -168,7 +192,7 @@ int RunNode(const ConfigResult<NodeSettings>& config, const std::string& config_
   LogMemoryBudgets(settings);
   RaiseOpenFilesLimit();
   // An address may appear, or a port become free, so the supervisor must try again.
-  if (!can_listen.ok()) return Refuse(kFatal, WithOverrideHint(can_listen, settings));
+  if (!can_listen.ok()) return Refuse(kFatal, unreported = WithOverrideHint(can_listen, settings));
   std::atomic<int> exit_code{0};
   const auto end_with = [&exit_code](int code) {
     return [&exit_code, code] {
@@ -186,27 +210,22 @@ int RunNode(const ConfigResult<NodeSettings>& config, const std::string& config_
              end_with(keeps_rights ? kReexecute : kRestartExitCode), config_text,
              [&started] { return started.load(); }});
   // Low ports need root, the data directory must belong to whom we become.
-  if (absl::Status status = node.Bind(); !status.ok()) {
-    return Refuse(IsBindFailure(status) ? kFatal : kBadConfiguration, status);
-  }
-  if (absl::Status status = TakeDataDirectory(settings); !status.ok())
-    return Refuse(WaitsForRepair() && absl::IsUnavailable(status) ? kFatal : kBadConfiguration,
-                  status);
+  if (unreported = node.Bind(); !unreported.ok())
+    return Refuse(IsBindFailure(unreported) ? kFatal : kBadConfiguration, unreported);
+  if (unreported = TakeDataDirectory(settings); !unreported.ok())
+    return Refuse(WaitsForRepair() && absl::IsUnavailable(unreported) ? kFatal : kBadConfiguration,
+                  unreported);
   const auto give_up = [&signals] { return StopWasAsked(signals); };
   if (absl::Status status = node.Start(give_up); !status.ok()) {
     if (status.code() == absl::StatusCode::kCancelled) return exit_code.load();
+    if (!IsReportedLoss(status, settings)) unreported = status;
     const bool fatal =
         IsBindFailure(status) || absl::IsDataLoss(status) || absl::IsInternal(status);
     return Refuse(fatal ? kFatal : kBadConfiguration, status);
   }
   started = true;
   (void)NotifySystemd("READY=1");  // Nobody may be listening.
-  while (true) {
-    int number = 0;
-    if (sigwait(&signals, &number) != 0) continue;
-    if (number != SIGHUP) break;
-    Reload(node, settings, config_text, config_file);
-  }
+  ServeSignals(signals, [&] { Reload(node, settings, config_text, config_file); });
   const int code = exit_code.load();
   if (code != kReexecute) (void)NotifySystemd("STOPPING=1");
   Log(LogLevel::kInfo, "stopping");
@@ -217,10 +236,29 @@ int RunNode(const ConfigResult<NodeSettings>& config, const std::string& config_
 
 }  // namespace
 
+void ReportFailedStart(const NodeSettings& settings, LevelRange levels, std::string_view reason) {
+  if (!settings.cluster || (!DropPrivileges(settings.user).ok() && geteuid() == 0)) return;
+  signal(SIGPIPE, SIG_IGN);
+  SetLogLevel(LogLevel::kError);  // The reason stays the last line of the log.
+  const FeatureLevel level(levels, [](const absl::Status&) {});
+  const SystemClock clock;
+  PeerRoom room(settings, level, clock, kQueueGroupsDefault);
+  // The peer port is taken if the node is already running, and nothing is sent then.
+  if (!room.Start(absl::UnavailableError("this node cannot start")).ok()) return;
+  const peer_call::Absence absence =
+      AbsenceOf({Problem::kStartFails, "", format("it cannot start: {}", reason)});
+  const absl::Duration until = clock.SinceBoot() + kFailureReportTimeout;
+  while (!room.SendAbsence(absence) && clock.SinceBoot() < until)
+    std::this_thread::sleep_for(kFailureReportPoll);
+}
+
 int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& config_text,
               const std::string& config_file, LevelRange levels,
               std::span<const ConsoleFile> console_files) {
-  const int code = RunNode(config, config_text, config_file, levels, console_files);
+  absl::Status unreported;
+  const int code = RunNode(config, config_text, config_file, levels, console_files, unreported);
+  // The node has released its peer port by now.
+  if (!unreported.ok()) ReportFailedStart(config.settings, levels, Message(unreported));
   if (code == kReexecute) return Refuse(kRestartExitCode, RestartProcess());
   FinishLog(code == kRestartExitCode
                 ? "holdfastd: exiting for a restart; start it again unless a supervisor does\n"

@@ -1,9 +1,10 @@
 // node/daemon.h
 // The process around a Node: file modes, data directory, privileges, signals, systemd.
-// Threads: call RunDaemon once, from main, before any other thread exists.
+// Threads: call one of these once, from main, before any other thread exists.
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "node/config/config_reader.h"
 #include "node/config/settings.h"
@@ -22,5 +23,9 @@ inline constexpr int kRestartExitCode = 75;  // EX_TEMPFAIL.
 int RunDaemon(const ConfigResult<NodeSettings>& config, const std::string& config_text,
               const std::string& config_file, LevelRange levels,
               std::span<const ConsoleFile> console_files);
+
+// For a process that is about to exit: tells the peers in `settings` why it cannot start, if its
+// certificate and its peer port allow that. It gives up root, and takes two seconds at most.
+void ReportFailedStart(const NodeSettings& settings, LevelRange levels, std::string_view reason);
 
 }  // namespace holdfast::node

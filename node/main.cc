@@ -175,6 +175,10 @@ int main(int argc, char** argv) {
                   .waits_for_storage = runs && holdfast::node::WaitsForRepair()});
   std::fputs(config.ProblemText(name).c_str(), stderr);
   if (check) std::fputs(holdfast::node::ProblemLines(config.warnings, name).c_str(), stderr);
+  if (!config.ok() && runs) {
+    holdfast::node::ReportFailedStart(config.settings, holdfast::node::kProgramLevels,
+                                      config.problems.front().ToString(name));
+  }
   if (!config.ok()) return RefuseConfiguration(*salvage);
   if (check) {
     std::printf("%s: ok\n", name.c_str());
