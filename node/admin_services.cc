@@ -254,8 +254,9 @@ void AdminServices::AddDoctor() {
       Doctor::Parts{
           node_.env(), settings_, *status_, node_.relay->queues(), node_.certificates,
           DomainServiceParts{*node_.records, node_.domains->keys(), node_.domains->checks()},
-          [this] { node_.check_policy_file(); }, [this] { return node_.domains->acme().Status(); }},
-      node_.room.gate());
+          [this] { node_.check_policy_file(); }, [this] { return node_.domains->acme().Status(); },
+          [this](absl::Duration timeout) { return overview_->Look(0, timeout); }, node_.room,
+          node_.process.config_file});
   services_.push_back(MakeDoctorService(*doctor_));
 }
 

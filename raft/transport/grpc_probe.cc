@@ -30,11 +30,11 @@ ProbeResult GrpcProbe::Run(NodeId node, std::string hello) {
   *request.mutable_hello() = MakeHello(options_, node, peer::STREAM_CALL, std::move(hello));
   context_.set_deadline(DeadlineIn(options_.connect_timeout));
   peer::CallAnswer answer;
-  if (!peer::Peer::NewStub(channel_)->Call(&context_, request, &answer).ok() ||
-      !CheckHelloOf(answer.hello(), *context_.auth_context(), options_, node).ok()) {
-    return {};
-  }
-  if (answer.code() != 0) return {answer.hello().process_id(), std::nullopt};
+  absl::Status status = FromGrpc(peer::Peer::NewStub(channel_)->Call(&context_, request, &answer));
+  if (status.ok())
+    status = CheckHelloOf(answer.hello(), *context_.auth_context(), options_, node).status();
+  if (!status.ok()) return {std::nullopt, std::nullopt, std::string(holdfast::Message(status))};
+  if (answer.code() != 0) return {answer.hello().process_id(), std::nullopt, answer.error()};
   return {answer.hello().process_id(), answer.hello().host()};
 }
 

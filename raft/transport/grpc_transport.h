@@ -93,7 +93,7 @@ struct GrpcTransportOptions {
   // Without TLS, on loopback addresses only; `tls` must then be empty.
   bool plain_text_on_loopback = false;
   // How often the files are looked at for a change; whole seconds.
-  absl::Duration tls_refresh_interval = absl::Seconds(60);
+  absl::Duration tls_refresh_interval = absl::Seconds(5);
 
   // A frame is closed when it has this much; the message that passes it still goes in.
   uint64_t frame_bytes_max = uint64_t{1} << 20;

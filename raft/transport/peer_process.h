@@ -24,6 +24,7 @@ struct ProbeResult {
   std::optional<uint64_t> process_id;
   // Its PeerHandler::Hello(); nullopt if it refused ours.
   std::optional<std::string> hello;
+  std::string error = {};  // Why there is no `hello`. It may quote the peer.
 };
 
 // One exchange of hellos with an address, over its own connection. It ends within connect_timeout,

@@ -8,10 +8,12 @@
 #include "base/awaited.h"
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
+#include "node/admin/core/problem_kinds.h"
 #include "node/admin/explain/route_question.h"
 #include "node/admin/overview/cluster_summary.h"
 #include "node/common/https_client.h"
 #include "node/outbound/suppression/token_keys.h"
+#include "node/replication/control/hosted_domains.h"
 #include "node/replication/peers/member_ports.h"
 #include "node/replication/records/stored_secret.h"
 #include "node/security/domains/route_source.h"
@@ -26,6 +28,7 @@ constexpr int kKeptFindingsMax = 50;
 constexpr size_t kReportedFindingsMax = 1000;
 constexpr absl::Duration kInspectTimeout = absl::Seconds(50);
 constexpr absl::Duration kLinkTimeout = absl::Seconds(10);
+constexpr absl::Duration kOverviewTimeout = absl::Seconds(10);
 constexpr absl::Duration kKeysTimeout = absl::Seconds(15);
 // Selects the default route. It is used only if that names a next hop, so it is never contacted.
 constexpr const char* kUnroutedDomain = "example.invalid";
@@ -68,18 +71,20 @@ std::vector<LinkProbe> FetchLink(const std::string& url,
 
 }  // namespace
 
-Doctor::Doctor(Parts parts, PeerGate& gate)
+Doctor::Doctor(Parts parts)
     : parts_(std::move(parts)),
       self_(parts_.settings.node_id.value()),
       next_probe_(parts_.settings.BeyondLoopback()
                       ? parts_.clock.SinceBoot() + DomainWatch::kFirstAfter
                       : absl::InfiniteDuration()),
+      restart_watch_({parts_, parts_.settings, parts_.room, parts_.config_file}),
       periodic_("hf-doctor", 1),
       inspections_("hf-inspect", kInspectionsMax) {
-  gate.Serve(peer_call::Request::kInspect,
-             [this](NodeId, const peer_call::Request& request, const PeerAnswer& reply) {
-               OnInspect(request.inspect(), reply);
-             });
+  parts_.room.gate().Serve(
+      peer_call::Request::kInspect,
+      [this](NodeId, const peer_call::Request& request, const PeerAnswer& reply) {
+        OnInspect(request.inspect(), reply);
+      });
   parts_.duties.Add({.name = "doctor",
                      .context = periodic_,
                      .interval = absl::Seconds(1),
@@ -110,9 +115,9 @@ std::vector<MemberFacts> Doctor::Members() const {
   parts_.status.GetCluster(&cluster).IgnoreError();  // Only its list of nodes is needed.
   std::vector<MemberFacts> members;
   for (const admin::ClusterNode& node : cluster.nodes()) {
-    MemberFacts member{node.node_id(),    node.hostname(),
-                       node.version(),    node.state() == admin::SILENT,
-                       node.store_only(), std::nullopt};
+    MemberFacts member{
+        node.node_id(),    node.hostname(), node.version(), node.state() == admin::SILENT,
+        node.store_only(), std::nullopt,    node.address()};
     const std::optional<HeardBeat> last = parts_.peers.beats().Of(NodeId(member.id));
     if (!member.silent && last && last->beat.has_ports()) member.ports = last->beat.ports();
     if (member.id == self_) member.ports = PortsOf(parts_.settings);
@@ -163,8 +168,20 @@ absl::Status Doctor::CheckState(Diagnosis* out) const {
   for (const Problem& one : parts_.status.SharedProblems()) {
     // These have checks of their own.
     if (one.kind == Problem::kAcmeFails || one.kind == Problem::kDomainCheck) continue;
+    const Verdict verdict =
+        TraitsOf(one.kind).mood == admin::TROUBLE ? Verdict::kFail : Verdict::kWarn;
     if (out->findings().size() < kReportedFindingsMax)
-      out->Add("cluster", {Verdict::kWarn, "state", one.text, {}}, one.remedy.Command());
+      out->Add("cluster", {verdict, "state", one.text, {}}, one.remedy.Command());
+  }
+  if (const auto overview = parts_.overview(kOverviewTimeout); overview.ok()) {
+    DiagnoseStoppedMail(*overview, out);
+  } else {
+    out->Add("cluster",
+             {Verdict::kUnknown,
+              "state",
+              format("the queue was not inspected: {}", Message(overview.status())),
+              {}},
+             "holdfast overview");
   }
   return absl::OkStatus();
 }
@@ -332,6 +349,10 @@ absl::Status Doctor::Diagnose(const AdminCall& call, const admin::DiagnoseReques
 }
 
 void Doctor::AddTo(admin::OverviewResponse* overview) const {
+  if (!parts_.policy.Current()->hosted_domains()->empty()) {
+    if (const std::optional<Problem> missing = FindMissingMx(Members()))
+      AddConcern(*missing, overview);
+  }
   Diagnosis all;
   CheckSettings(&all);
   MutexLock lock(mutex_);

@@ -1,6 +1,6 @@
 // node/admin/doctor/doctor.h
 // Doctor gathers the observations for findings.h, and serves proto/doctor.proto. Each node inspects
-// its own certificates, policy file, backups and outbound path, and connects to the ports of the
+// its own files, backups and outbound path, connects anew to its peers, and to the ports of the
 // next member. The node that was asked checks DNS and the unsubscribe links.
 //
 // The overview never waits for the network: it shows what follows from status heartbeats, and the
@@ -24,9 +24,10 @@
 #include "base/mutex.h"
 #include "node/admin/core/node_status.h"
 #include "node/admin/doctor/findings.h"
+#include "node/admin/doctor/restart_watch.h"
 #include "node/admin/services/domain_service.h"
 #include "node/replication/env/node_env.h"
-#include "node/replication/peers/peer_gate.h"
+#include "node/replication/peers/peer_room.h"
 #include "node/replication/peers/peers.h"
 #include "node/runtime/dispatch/queue_groups.h"
 #include "node/security/tls/certificates.h"
@@ -47,8 +48,12 @@ class Doctor {
     // Compares the policy file with the policy now, and reports the result to `health`.
     std::function<void()> check_policy_file;
     std::function<admin::AcmeStatusResponse()> acme;
+    // OverviewCache::Look().
+    std::function<absl::StatusOr<admin::OverviewResponse>(absl::Duration timeout)> overview;
+    PeerRoom& room;
+    std::string config_file;  // Empty: none.
   };
-  Doctor(Parts parts, PeerGate& gate);
+  explicit Doctor(Parts parts);
   ~Doctor() { Stop(); }
 
   absl::Status Diagnose(const AdminCall& call, const admin::DiagnoseRequest& request,
@@ -79,6 +84,7 @@ class Doctor {
   void OnInspect(const peer_call::Inspect& request, const PeerAnswer& reply);
   void Inspect(const std::string& destination, Diagnosis* out) const;
   void InspectCertificates(Diagnosis* out) const;
+  void InspectNewConnections(Diagnosis* out) const;
   void InspectNextMember(Diagnosis* out) const;
   void InspectOutbound(const std::string& destination, Diagnosis* out) const;
 
@@ -89,6 +95,7 @@ class Doctor {
   admin::DiagnoseResponse kept_ ABSL_GUARDED_BY(mutex_);
   absl::Duration kept_until_ ABSL_GUARDED_BY(mutex_);  // Clock::SinceBoot().
   absl::Duration next_probe_ ABSL_GUARDED_BY(mutex_);
+  mutable RestartWatch restart_watch_;
   ThreadContext periodic_;
   ThreadContext inspections_;  // Apart from periodic_, which waits for other nodes.
 };

@@ -17,6 +17,7 @@
 #include "node/outbound/suppression/unsubscribe_routes.h"
 #include "node/replication/peers/member_ports.h"
 #include "node/security/tls/certificate_facts.h"
+#include "raft/transport/peer_address.h"
 
 namespace holdfast::node {
 namespace {
@@ -122,6 +123,26 @@ void AdviseAddresses(const std::string& name, const MemberFacts& member, std::op
   }
 }
 
+// Whether it serves other machines, has a peer on one, or has lost its listeners to the default.
+bool IsBeyondTrial(const MemberFacts& member, bool has_peers) {
+  const std::optional<raft::HostAndPort> address = raft::ReadHostAndPort(member.peer_address);
+  const bool is_wildcard = address && (address->host == "0.0.0.0" || address->host == "::");
+  if (has_peers && address && !is_wildcard && !address->IsLoopback()) return true;
+  return std::ranges::any_of(member.ports->all(), [&](const Port& port) {
+    if (port.use() != Port::MX && port.use() != Port::SUBMISSION && port.use() != Port::TRUSTED)
+      return false;
+    const SocketAddress listener{port.ip(), static_cast<uint16_t>(port.port())};
+    return IsExposed(port) ||
+           (listener == ListenerSettings().address && IsQualifiedName(member.hostname));
+  });
+}
+
+std::string TextWithAdvice(const admin::Concern& concern) {
+  // Advice that ends in a colon only introduces the command.
+  if (!concern.advice().ends_with('.')) return concern.text();
+  return format("{}. {}", concern.text(), concern.advice());
+}
+
 std::string StreamSubject(const StreamSettings& stream) { return "stream " + stream.name; }
 
 auto SubjectOrder(const admin::DoctorFinding& finding) {
@@ -223,12 +244,10 @@ void DiagnoseCluster(const admin::ClusterStatusResponse& cluster, absl::Time now
   for (const admin::Concern& one : view.concerns()) {
     // The policy file is compared anew by each node.
     if (one.kind() == TraitsOf(Problem::kUnappliedPolicy).name) continue;
-    // Advice that ends in a colon only introduces the command.
-    const bool has_advice = one.advice().ends_with('.');
     out->Add(one.subject(),
              {down.contains(one.subject()) ? Verdict::kFail : verdict_of(one.mood()),
               "state",
-              has_advice ? format("{}. {}", one.text(), one.advice()) : one.text(),
+              TextWithAdvice(one),
               {}},
              one.command());
   }
@@ -276,6 +295,40 @@ void DiagnoseTrustedNetworks(const PolicySettings& policy, const NodeSettings& s
   out->Add("cluster",
            {Verdict::kWarn, "ports", text + "; change the listener with `holdfast apply`", {}},
            kServicesCommand);
+}
+
+std::optional<Problem> FindMissingMx(const std::vector<MemberFacts>& members) {
+  bool on_loopback = false;
+  bool is_trial = true;
+  for (const MemberFacts& member : members) {
+    if (!member.ports) return std::nullopt;
+    is_trial &= !IsBeyondTrial(member, members.size() > 1);
+    if (member.store_only) continue;
+    if (HasExposedPort(*member.ports, Port::MX)) return std::nullopt;
+    on_loopback |= HasPort(*member.ports, Port::MX);
+  }
+  if (members.empty() || (on_loopback && is_trial)) return std::nullopt;
+  return Problem{Problem::kNoMxListener,
+                 "",
+                 format("no mail for the hosted domains can arrive: no node has an MX listener{}",
+                        on_loopback ? ", except on loopback" : ""),
+                 {"export"}};
+}
+
+void DiagnoseStoppedMail(const admin::OverviewResponse& overview, Diagnosis* out) {
+  for (const admin::Concern& one : overview.concerns()) {
+    for (const Problem::Kind kind : {Problem::kNoMxListener, Problem::kDnsFails,
+                                     Problem::kMxHostsUnreachable, Problem::kNextHopFails}) {
+      if (one.kind() != TraitsOf(kind).name || one.mood() != admin::TROUBLE) continue;
+      const std::string hop = kind == Problem::kNextHopFails ? one.subject() + ": " : "";
+      out->Add("cluster",
+               {Verdict::kFail,
+                kind == Problem::kNoMxListener ? "ports" : "outbound",
+                hop + TextWithAdvice(one),
+                {}},
+               one.command());
+    }
+  }
 }
 
 void DiagnoseDeadLinks(const Streams& streams, Diagnosis* out) {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "node/common/problem.h"
 #include "node/config/settings.h"
 #include "node/config/stream_settings.h"
 #include "node/replication/env/node_health.h"
@@ -51,6 +52,7 @@ struct MemberFacts {
   bool silent = false;
   bool store_only = false;
   std::optional<peer_call::Ports> ports;  // Absent if it is silent, or its version sends none.
+  std::string peer_address = {};
 };
 
 // ---- From what every node knows
@@ -62,6 +64,11 @@ void DiagnoseDifferences(const std::vector<MemberFacts>& members, Diagnosis* out
 // Trusted networks that cannot reach the MX port of this node.
 void DiagnoseTrustedNetworks(const PolicySettings& policy, const NodeSettings& settings,
                              Diagnosis* out);
+// Call if there are hosted domains. nullopt unless it is certain that their mail cannot arrive. An
+// MX listener on loopback counts only in a trial installation, which is all on loopback.
+std::optional<Problem> FindMissingMx(const std::vector<MemberFacts>& members);
+// The overview's critical problems that stop the mail of many domains.
+void DiagnoseStoppedMail(const admin::OverviewResponse& overview, Diagnosis* out);
 // Call if no member serves the HTTP API.
 void DiagnoseDeadLinks(const Streams& streams, Diagnosis* out);
 void DiagnoseAcme(const admin::AcmeStatusResponse& acme, absl::Time now, Diagnosis* out);

@@ -66,6 +66,32 @@ TEST_F(FindingsTest, NodesThatDiffer) {
   EXPECT_EQ(Compare(third), "");
 }
 
+TEST_F(FindingsTest, HostedDomainsNeedAnMxListenerThatOthersCanReach) {
+  std::vector<MemberFacts> members = {Member(1), Member(2)};
+  members[0].ports->mutable_all(0)->set_ip("127.0.0.1");
+  EXPECT_FALSE(FindMissingMx(members)) << "one node is enough";
+  members[1].store_only = true;
+  EXPECT_TRUE(FindMissingMx(members));
+  members[1].ports.reset();
+  EXPECT_FALSE(FindMissingMx(members)) << "a silent node may have one";
+}
+
+TEST_F(FindingsTest, AnMxListenerOnLoopbackCountsOnlyInATrial) {
+  std::vector<MemberFacts> members = {Member(1), Member(2)};
+  for (MemberFacts& member : members) {
+    for (peer_call::Port& port : *member.ports->mutable_all()) port.set_ip("127.0.0.1");
+    member.peer_address = "127.0.0.1:7026";
+  }
+  EXPECT_FALSE(FindMissingMx(members));
+  members[1].peer_address = "192.0.2.2:7026";
+  EXPECT_TRUE(FindMissingMx(members));
+  members.pop_back();
+  members[0].ports->mutable_all(0)->set_port(2525);
+  EXPECT_TRUE(FindMissingMx(members)) << "a named machine with only the default listener";
+  members[0].hostname = "[127.0.0.1]";
+  EXPECT_FALSE(FindMissingMx(members));
+}
+
 TEST_F(FindingsTest, OlderAndSilentNodesAreNotSaidToLackPorts) {
   EXPECT_EQ(Compare({3, "", "0.3.0", false, false, std::nullopt}), "warn version cluster;");
   EXPECT_EQ(Compare({3, "", "", true, false, std::nullopt}), "");

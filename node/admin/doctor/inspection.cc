@@ -1,5 +1,8 @@
 // The part of Doctor that runs on every node.
 #include <algorithm>
+#include <chrono>
+#include <map>
+#include <thread>
 #include <utility>
 
 #include "base/awaited.h"
@@ -17,6 +20,9 @@ namespace {
 constexpr absl::Duration kOutboundTimeout = absl::Seconds(35);
 constexpr absl::Duration kLimitViewsTimeout = absl::Seconds(2);
 constexpr size_t kLimitViewsMax = 1000;
+constexpr int kConnectionTries = 2;
+constexpr absl::Duration kNextHeartbeatWait = absl::Seconds(3);
+constexpr std::chrono::milliseconds kProbePoll(10);
 
 void InspectOldDevices(uint64_t node, const ListenerSettings& listener, Diagnosis* out) {
   const auto add = [&](std::string_view what, std::string_view field) {
@@ -102,6 +108,9 @@ void Doctor::Inspect(const std::string& destination, Diagnosis* out) const {
   admin::ClusterStatusResponse cluster;
   parts_.status.GetCluster(&cluster).IgnoreError();  // Only its list of nodes is needed.
   InspectPeerAddresses(cluster, out);
+  for (const Problem& one : restart_watch_.CheckNow())
+    out->Add(NodeSubject(self_), {Verdict::kFail, "state", one.text, {}}, one.remedy.Command());
+  InspectNewConnections(out);
   if (parts_.settings.store_only) return;
   InspectCertificates(out);
   for (const ListenerSettings& one : parts_.settings.listeners) InspectOldDevices(self_, one, out);
@@ -135,6 +144,49 @@ void Doctor::InspectCertificates(Diagnosis* out) const {
               "it has no TLS: mail arrives unencrypted, and users cannot authenticate",
               {}},
              "holdfast setup --acme");
+  }
+}
+
+// Open connections outlive certificates, firewall rules and the agreement of clocks.
+void Doctor::InspectNewConnections(Diagnosis* out) const {
+  const Clock& clock = parts_.clock;
+  std::map<NodeId, HeardBeat> failing = parts_.peers.beats().All();
+  std::erase_if(failing, [&](const auto& one) {
+    return clock.SinceBoot() - one.second.heard > kNextHeartbeatWait;
+  });
+  std::map<NodeId, std::string> errors;
+  for (int tries = 0; tries < kConnectionTries && !failing.empty(); ++tries) {
+    errors.clear();
+    for (const auto& [peer, probe] : parts_.room.ProbePeers()) {
+      if (!failing.contains(peer)) continue;
+      while (!probe->result() && !stopping_) std::this_thread::sleep_for(kProbePoll);
+      if (stopping_) return;
+      if (!probe->result()->hello) {
+        errors[peer] = probe->result()->error;
+        continue;
+      }
+      out->Add(
+          NodeSubject(self_),
+          {Verdict::kOk, "peers", format("a new connection to node {} works", peer.value()), {}});
+    }
+    std::erase_if(failing, [&](const auto& one) { return !errors.contains(one.first); });
+  }
+  // A peer that has stopped or restarted meanwhile is another matter.
+  const absl::Duration ended = clock.SinceBoot();
+  for (const auto& [peer, before] : failing) {
+    HeardBeat last = before;
+    while (last.heard <= ended && clock.SinceBoot() < ended + kNextHeartbeatWait && !stopping_) {
+      std::this_thread::sleep_for(kProbePoll);
+      last = parts_.peers.beats().Of(peer).value_or(before);
+    }
+    if (last.heard <= ended || last.beat.started_us() != before.beat.started_us()) continue;
+    out->Add(NodeSubject(self_),
+             {Verdict::kFail,
+              "peers",
+              format("node {} is running, but a new connection to it fails: {}; check certificates "
+                     "and firewalls before any node is restarted",
+                     peer.value(), errors[peer]),
+              {}});
   }
 }
 

@@ -136,6 +136,13 @@ std::vector<Problem> ReportedProblems(const admin::ClusterNode& node) {
   return all;
 }
 
+// Of a silent node's last heartbeat, only these problems still matter.
+bool MayExplainSilence(Problem::Kind kind, const admin::ClusterNode& node) {
+  if (kind == Problem::kNextStartFails || kind == Problem::kPeerCertificate)
+    return !CauseOfSilence(node);
+  return kind == Problem::kCrashes || kind == Problem::kStoreDamage;
+}
+
 // What keeps the node from full service, the most important first, and then its other problems.
 struct MemberProblemList {
   std::vector<Problem> limiting;
@@ -170,8 +177,7 @@ MemberProblemList ListProblems(const admin::ClusterNode& node, absl::Duration si
     if (one.kind == Problem::kRebuilding || one.kind == Problem::kDiskFull) continue;  // The cause.
     // Stored certificates arrive with the control group.
     if (one.kind == Problem::kNodeCertificate && node.rebuild_steps_left() > 0) continue;
-    // Of its last heartbeat, only what may explain the silence still matters.
-    if (is_silent && one.kind != Problem::kCrashes && one.kind != Problem::kStoreDamage) continue;
+    if (is_silent && !MayExplainSilence(one.kind, node)) continue;
     const bool refuses = one.kind == Problem::kNoSecretsKey || one.kind == Problem::kSessionsFull;
     const bool resigns = one.kind == Problem::kNoSecretsKey || one.kind == Problem::kNoOutboundPath;
     if (resigns) one.text = "cannot lead: " + one.text;

@@ -243,6 +243,18 @@ std::map<NodeId, std::string> PeerRoom::ConnectionErrors() const {
   return errors;
 }
 
+std::map<NodeId, std::unique_ptr<raft::PeerProbe>> PeerRoom::ProbePeers() {
+  std::map<NodeId, std::unique_ptr<raft::PeerProbe>> probes;
+  if (transport_ == nullptr) return probes;
+  for (const raft::PeerAddress& peer : PeerAddresses()) probes[peer.node] = transport_->Probe(peer);
+  return probes;
+}
+
+void PeerRoom::SetNextCertificate(std::string chain) {
+  MutexLock lock(mutex_);
+  next_certificate_ = std::move(chain);
+}
+
 std::string PeerRoom::CheckPacketLoss() {
   if (transport_ == nullptr) return "";
   std::map<NodeId, raft::PacketCounts> counts;
@@ -586,6 +598,10 @@ void PeerRoom::Tick() {
   next_beat_ = clock_.SinceBoot() + kBeatInterval;
   peer_call::Request question;
   *question.mutable_beat() = make_beat_();
+  {
+    MutexLock lock(mutex_);
+    question.mutable_beat()->set_next_certificate(next_certificate_);
+  }
   const std::string bytes = EncodeRequest(std::move(question));
   const absl::Duration sent = clock_.SinceBoot();
   for (const NodeId peer : peers()) {

@@ -117,6 +117,10 @@ class PeerRoom final : public Peers {
   std::string AddressOf(NodeId node) const;
   // Why the last connection to each peer failed; "" while there is one. It may quote the peer.
   std::map<NodeId, std::string> ConnectionErrors() const;
+  // Greets each peer over a new connection, as after a restart. Does not wait.
+  std::map<NodeId, std::unique_ptr<raft::PeerProbe>> ProbePeers();
+  // For Beat.next_certificate.
+  void SetNextCertificate(std::string chain);
   // Names and IP addresses of the other nodes; "" for a name that is not known yet.
   // Also "ip:port" for each of their SMTP listeners.
   std::vector<std::string> HostsOfOthers() const;
@@ -167,6 +171,7 @@ class PeerRoom final : public Peers {
   PeerBook book_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, std::string> substitutes_ ABSL_GUARDED_BY(mutex_);
   absl::Duration refused_as_duplicate_ ABSL_GUARDED_BY(mutex_) = -absl::InfiniteDuration();
+  std::string next_certificate_ ABSL_GUARDED_BY(mutex_);
   std::set<NodeId> told_absence_ ABSL_GUARDED_BY(mutex_);
   absl::Duration next_absence_ = -absl::InfiniteDuration();
   std::atomic<bool> learns_addresses_{false};
