@@ -94,6 +94,16 @@ groups:
             {{ $labels.instance }} has crashed at least three times within an hour.
           runbook_url: file:///usr/share/doc/holdfast/docs/runbooks/lost-node.md
 
+      - alert: HoldfastRestartWouldFail
+        expr: max by (job, instance) (holdfast_node_problems{kind=~"peer_certificate|next_start_fails"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            {{ $labels.instance }} would not start or reconnect after a restart. Run holdfast doctor.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/doctor.md
+
       - alert: HoldfastRebuildStalled
         expr: >-
           max by (job, node) (holdfast_rebuild_steps_left) > 0

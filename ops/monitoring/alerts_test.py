@@ -186,6 +186,9 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
               "Another failure could stop the mail of holdfast. Run holdfast overview.")]),
     "a node keeps crashing": (World().put("holdfast_node_problems", 1, 2, kind="crashes"), [
         Alert("HoldfastNodeCrashes", WARNING, "mx2:7080 has crashed at least three times within an hour.", node(2))]),
+    "a node could not reconnect": (World().put("holdfast_node_problems", 1, 2, kind="peer_certificate"), [
+        Alert("HoldfastRestartWouldFail", CRITICAL,
+              "mx2:7080 would not start or reconnect after a restart. Run holdfast doctor.", node(2))]),
     "a rebuild stalls": (World().put("holdfast_rebuild_steps_left", 3, node=2), [
         Alert("HoldfastRebuildStalled", CRITICAL,
               "The rebuild of node 2 of holdfast has made no progress for 15 minutes.", {"node": "2"})]),
