@@ -1,5 +1,6 @@
 #include "node/daemon.h"
 
+#include <grpc/support/log.h>
 #include <sched.h>
 #include <signal.h>
 #include <unistd.h>
@@ -239,7 +240,9 @@ int RunNode(const ConfigResult<NodeSettings>& config, const std::string& config_
 void ReportFailedStart(const NodeSettings& settings, LevelRange levels, std::string_view reason) {
   if (!settings.cluster || (!DropPrivileges(settings.user).ok() && geteuid() == 0)) return;
   signal(SIGPIPE, SIG_IGN);
-  SetLogLevel(LogLevel::kError);  // The reason stays the last line of the log.
+  // The reason stays the last line of the log.
+  SetLogLevel(LogLevel::kError);
+  gpr_set_log_function([](gpr_log_func_args*) {});
   const FeatureLevel level(levels, [](const absl::Status&) {});
   const SystemClock clock;
   PeerRoom room(settings, level, clock, kQueueGroupsDefault);
