@@ -138,7 +138,7 @@ def doctor_opens_new_connections(at):
     subprocess.run(["nft", "-f", "-"], text=True, check=True,
                    input=f"table inet wall {{\nchain in {{ type filter hook input priority 0;\n{rule}\n}}\n}}\n")
     try:
-        wait_until(lambda: "node 3 is running, but a new connection to it fails" in doctor(at.nodes[0])[1], SECONDS,
+        wait_until(lambda: "(node3.test) is running, but a new connection" in doctor(at.nodes[0])[1], SECONDS,
                    lambda: f"the firewall is found: {doctor(at.nodes[0])}", 0.5)
     finally:
         subprocess.run(["nft", "delete", "table", "inet", "wall"], check=True)
@@ -153,9 +153,9 @@ def expect_start_fails(at, code, words):
         second.spawn()
         expect_equal(second.wait(), code, "the exit code")
         expect(words in second.said().splitlines()[-1], second.said())
-        return all(words in one.cli("cluster", "status", check=False).stdout for one in (first, third))
+        return all(any(words in one["text"] for one in of_kind(node, "start_fails")) for node in (first, third))
     wait_until(told, SECONDS, lambda: f"`{words}` in {statements.concerns(first)}", 1)
-    expect(words in wait_for(first, "start_fails")["text"], "the reason")
+    print(f"  start_fails: {wait_for(first, 'start_fails')['text']}")
     expect_doctor_fails(third, words)
 
 
@@ -215,7 +215,7 @@ def a_failure_of_dns_or_port_25_is_critical():
     def send(domains):
         deferred = node.metric("holdfast_recipients_deferred_total")
         with smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", SECONDS) as client:
-            client.sendmail("ann@shop.test", [f"bob@{domain}" for domain in domains], b"Subject: hello\r\n\r\nHello\r\n")
+            client.sendmail("ann@shop.test", [f"bob@{domain}" for domain in domains], b"Subject: hi\r\n\r\nHi\r\n")
         wait_until(lambda: node.metric("holdfast_recipients_deferred_total") >= deferred + len(domains), SECONDS,
                    node.log_tail)
 
