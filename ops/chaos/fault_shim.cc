@@ -9,12 +9,14 @@
 //
 //   LD_PRELOAD=fault_shim.so HOLDFAST_FAULTS=/tmp/faults holdfastd ...
 //
+// HOLDFAST_SECONDS_AHEAD, which `ops/dev test --years-ahead` sets, is added to the clock as well.
+//
 // Only CLOCK_REALTIME jumps: clocks that count from the boot don't do so in a real machine either.
 // Waits until a time of the wall clock are turned back to the kernel's, so that nobody oversleeps
 // by the jump.
 //
 // Threads: any; the file is read with atomic loads.
-// Errors:  without the variable, or without the file, nothing is changed.
+// Errors:  without the variables, or without the file, nothing is changed.
 #undef _FORTIFY_SOURCE  // It would define pread().
 #include <dirent.h>
 #include <dlfcn.h>
@@ -76,6 +78,7 @@ struct Faults {
 };
 
 const Faults* faults = nullptr;
+int64_t ahead_ns = 0;
 char syncs_path[PATH_MAX];
 
 template <typename Function>
@@ -98,6 +101,8 @@ Sync next_fdatasync = nullptr;
 // Others' constructors may read the clock before ours has run: Find() is called where it is needed.
 void Find() {
   if (next_clock_gettime != nullptr) return;
+  if (const char* const ahead = getenv("HOLDFAST_SECONDS_AHEAD"))
+    ahead_ns = strtoll(ahead, nullptr, 10) * kNanosecondsASecond;
   next_syscall = Next<Syscall>("syscall");
   next_fsync = Next<Sync>("fsync");
   next_fdatasync = Next<Sync>("fdatasync");
@@ -118,7 +123,7 @@ __attribute__((constructor)) void Open() {
 }
 
 int64_t Jump() {
-  return faults == nullptr ? 0 : faults->wall_clock_ns.load(std::memory_order_relaxed);
+  return ahead_ns + (faults == nullptr ? 0 : faults->wall_clock_ns.load(std::memory_order_relaxed));
 }
 
 timespec Plus(const timespec& time, int64_t nanoseconds) {
