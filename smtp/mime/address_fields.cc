@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "smtp/mime/bare_names.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::smtp {
@@ -28,6 +29,20 @@ bool MayHaveBareName(std::string_view value) {
   return is_bare;
 }
 
+// "Doe, John", unlike "root, backup".
+bool IsNameInTwoParts(const ListedAddress& one, const ListedAddress& next) {
+  const auto is_part = [](const ListedAddress& word) {
+    return !word.has_domain && word.name.empty() && word.address != ToLowerAscii(word.address);
+  };
+  return is_part(one) && is_part(next);
+}
+
+// Such as "%recipient%", which a provider replaces.
+bool IsPlaceholder(const ListedAddress& one) {
+  return !one.has_domain && IsAscii(one.address) && !IsAccountName(one.address) &&
+         one.address.find_first_of("\"?") == std::string::npos;
+}
+
 }  // namespace
 
 const AddressField* FindAddressField(std::string_view name) {
@@ -37,21 +52,13 @@ const AddressField* FindAddressField(std::string_view name) {
   return nullptr;
 }
 
-bool QualifyAddress(std::string_view domain, ListedAddress* listed) {
-  if (listed->has_domain) return true;
-  // "Müller", quoted text and parts of encoded words are display names.
-  if (domain.empty() || !IsAscii(listed->address) ||
-      listed->address.find_first_of("\"?") != std::string::npos)
-    return false;
-  listed->address.append("@").append(domain);
-  listed->has_domain = true;
-  return true;
-}
-
 std::string WriteAddressList(std::string_view value, const AddressList& list) {
   std::string text;
-  if (list.is_well_formed && std::ranges::all_of(list.addresses, &ListedAddress::has_domain)) {
+  const auto stays = [](const ListedAddress& one) { return one.has_domain || IsPlaceholder(one); };
+  if (list.is_well_formed && std::ranges::all_of(list.addresses, stays) &&
+      (list.addresses.empty() || !std::ranges::all_of(list.addresses, IsPlaceholder))) {
     for (const ListedAddress& one : list.addresses) {
+      if (!one.has_domain) continue;
       const auto before = static_cast<size_t>(one.written.data() - value.data());
       text.append(value.substr(0, before)).append(WriteMailbox({one.address, true}));
       value.remove_prefix(before + one.written.size());
@@ -61,9 +68,11 @@ std::string WriteAddressList(std::string_view value, const AddressList& list) {
   }
   const char* name_begin = nullptr;  // "Müller, Bo <bo@shop.example>".
   for (ListedAddress one : list.addresses) {
-    const char* const begin =
-        std::exchange(name_begin, one.has_domain ? nullptr : one.written.data());
-    if (!one.has_domain) continue;
+    if (!one.has_domain) {
+      if (name_begin == nullptr) name_begin = one.written.data();
+      continue;
+    }
+    const char* const begin = std::exchange(name_begin, nullptr);
     if (begin != nullptr && !one.name.empty() && begin < one.name.data())
       one.name = std::string_view(begin, one.name.data() + one.name.size());
     text.append(text.empty() ? "" : ",\r\n ").append(WriteMailbox(one));
@@ -82,9 +91,10 @@ std::optional<std::string> QualifiedValue(const HeaderField& field, std::string_
   if ((known == &kFromField || known == &kSenderField) &&
       (list.addresses.size() > 1 || value.find('@') != std::string_view::npos))
     return std::nullopt;
-  for (ListedAddress& one : list.addresses) {
-    if (!QualifyAddress(domain, &one)) return std::nullopt;
-  }
+  if (std::ranges::adjacent_find(list.addresses, IsNameInTwoParts) != list.addresses.end())
+    return std::nullopt;
+  QualifyAccounts(domain, BeforeName::kPartOfName, &list);
+  if (!std::ranges::all_of(list.addresses, &ListedAddress::has_domain)) return std::nullopt;
   return WriteAddressList(value, list);
 }
 

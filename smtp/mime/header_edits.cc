@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "smtp/mime/bare_names.h"
 #include "smtp/mime/field_text.h"
 #include "smtp/mime/from_addresses.h"
 #include "smtp/mime/header_fields.h"
@@ -76,11 +77,13 @@ RewrittenField RewriteAddresses(const AddressField& field, std::string_view valu
     return to;
   };
   AddressList list = is_author ? ReadAuthors(value) : ReadAddressList(value, field.role);
+  // A rule for an account must find it wherever Postfix's maps do.
+  QualifyAccounts(edits.bare_name_domain, BeforeName::kAccountIfLowerCase, &list);
   RewrittenField result;
   bool has_address = false;
   bool changes = false;
   for (ListedAddress& one : list.addresses) {
-    if (!QualifyAddress(edits.bare_name_domain, &one)) continue;
+    if (!one.has_domain) continue;
     has_address = true;
     const Path path = PathOfMailbox(one.address);
     const AddressRewrite* const to = path.is_null() ? nullptr : find(path);

@@ -100,6 +100,37 @@ TEST(HeaderEditsTest, NoPartOfADisplayNameBecomesAnAddress) {
             "From: n@corp\r\nReply-To: a@lan, b@lan\r\nTo: \"Berg, Bo\" <n@corp>\r\n");
 }
 
+TEST(HeaderEditsTest, TheRepairCompletesOnlyAccountNames) {
+  const HeaderEdits repair{.bare_name_domain = "host"};
+  for (const char* value :
+       {"Doe, John <john@far>", "ACME, Inc. <info@far>", "doe, john <j@far>", "Doe, <j@far>",
+        "Doe, John, Jr <j@far>", "Doe (IT), \"John\" <j@far>", "Doe, John j@far", "Doe, John",
+        "a@far, Doe, John <j@far>; Roe, Jane <r@far>", "Sales, EU: a@far;", "%recipient%",
+        "<%recipient%>", "%recipient.email%", "{{email}}", "-email-", "*|EMAIL|*", "$to", "Inc."}) {
+    const std::string header = format("To: {0}\r\nCc: {0}\r\n", value);
+    EXPECT_EQ(EditHeader(header, repair), header);
+  }
+  const std::pair<const char*, const char*> accounts[] = {
+      {"root", "root@host"},
+      {"MAILER-DAEMON", "MAILER-DAEMON@host"},
+      {"_apt, www-data, j.doe+cron, a@far", "_apt@host, www-data@host, j.doe+cron@host, a@far"},
+      {"Bo <bo@far>, root (Cron)", "Bo <bo@far>, root@host (Cron)"},
+      {"Admin <root>, Bo <bo@far>", "Admin <root@host>, Bo <bo@far>"},
+      {"IT: root;, Bo <bo@far>", "IT: root@host;, Bo <bo@far>"}};
+  for (const auto& [before, after] : accounts)
+    EXPECT_EQ(EditHeader(format("To: {}\r\n", before), repair), format("To: {}\r\n", after));
+}
+
+TEST(HeaderEditsTest, ARuleInventsNoAddressEither) {
+  const std::pair<const char*, const char*> fields[] = {
+      {"Doe, John <j@lan>", "\"Doe, John\" <j@corp>"},
+      {"Doe, John, Jr <j@lan>", "\"Doe, John, Jr\" <j@corp>"},
+      {"%recipient%, a@lan", "%recipient%, a@corp"},
+      {"root, Bo <b@lan>", "root@host, Bo <b@corp>"}};
+  for (const auto& [before, after] : fields)
+    EXPECT_EQ(EditHeader(format("To: {}\r\n", before), EditsForLan()), format("To: {}\r\n", after));
+}
+
 TEST(HeaderEditsTest, OnlyASignatureThatCoversAChangeIsRemoved) {
   const std::string narrow = "DKIM-Signature: h=from\r\n";
   const std::string both = narrow + "DKIM-Signature: h=from:to:cc:x-a\r\n";

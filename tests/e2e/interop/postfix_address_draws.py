@@ -66,7 +66,13 @@ class Draw:
         return self._pick(*MAILBOXES).format(self._address())
 
     def _list(self) -> str:
-        return self._pick(*LISTS).format(self._mailbox(), self._mailbox()) if self._chance(0.3) else self._mailbox()
+        if not self._chance(0.3):
+            return self._mailbox()
+        form, first, second = self._pick(*LISTS), self._mailbox(), self._mailbox()
+        # Unlike Postfix, Holdfast does not complete a word that may begin a display name: "app, Shop <a@far.test>".
+        if "<" in second and not re.search("[<@]", first):
+            first = re.sub(r"^\w+", r"<\g<0>>", first)
+        return form.format(first, second)
 
     def _table(self, kind: str, lines: dict[str, str]) -> str:
         if kind == "inline":
