@@ -254,6 +254,22 @@ def shipped_units_are_understood_by_systemd() -> None:
         expect_equal((run.returncode, run.stdout + run.stderr), (0, ""), "systemd-analyze verify")
 
 
+def system_calls(name: str) -> set[str]:
+    """Those of a group such as @resources, as systemd defines it."""
+    if not name.startswith("@"):
+        return {name}
+    listing = subprocess.check_output(["systemd-analyze", "syscall-filter", name], text=True)
+    return set().union(*map(system_calls, re.findall(r"^ +([@\w-]+)$", listing, re.M)))
+
+
+def the_unit_lets_threads_lower_their_priority() -> None:
+    allowed: set[str] = set()
+    for denies, names in re.findall(r"^SystemCallFilter=(~?)(.*)", UNIT.read_text(), re.M):
+        calls = set().union(*map(system_calls, names.split()))
+        allowed = allowed - calls if denies else allowed | calls
+    expect_equal(allowed & system_calls("@resources"), {"setpriority"}, "allowed calls of @resources")
+
+
 CASES = (
     ("a backup MX behind NAT waits for the primary", backup_behind_nat_waits_for_the_primary),
     ("being the best MX oneself is said as such", best_mx_ourselves_is_said_as_such),
@@ -265,6 +281,7 @@ CASES = (
     ("the shipped unit lets a node know its addresses", shipped_unit_lets_a_node_know_its_addresses),
     ("a node that can't know its addresses says so", node_that_cannot_know_them_says_so),
     ("systemd understands the shipped units", shipped_units_are_understood_by_systemd),
+    ("the unit lets threads lower their priority", the_unit_lets_threads_lower_their_priority),
 )
 
 
