@@ -17,6 +17,7 @@
 #include "node/program_levels.h"
 #include "node/runtime/store/recover.h"
 #include "node/runtime/store/salvage.h"
+#include "node/runtime/store/stored_settings.h"
 
 namespace {
 
@@ -104,6 +105,11 @@ CLI::App* AddSalvage(CLI::App& app, holdfast::node::SalvageOptions& options) {
   return salvage;
 }
 
+// Only `holdfast setup` runs it, so the help omits it.
+void AddStoredSettings(CLI::App& app, std::string& data_dir) {
+  app.add_subcommand("stored-settings")->group("")->add_option("--data", data_dir)->required();
+}
+
 int RefuseConfiguration(const CLI::App& salvage) {
   if (salvage.parsed()) {
     std::fputs("holdfastd: to salvage without a node file, name the data directory with --data\n",
@@ -151,12 +157,16 @@ int main(int argc, char** argv) {
   const CLI::App* const recover = AddRecover(app, recovery);
   holdfast::node::SalvageOptions salvaging;
   const CLI::App* const salvage = AddSalvage(app, salvaging);
+  std::string stored;
+  AddStoredSettings(app, stored);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : kBadConfiguration;
   }
 
+  if (app.got_subcommand("stored-settings"))
+    return holdfast::node::PrintStoredSettings(stored, std::cout, std::cerr);
   if (!salvaging.data_dir.empty()) return RunSalvage(salvaging, std::cout, std::cerr);
 
   holdfast::node::FileText file;
