@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <istream>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "base/ascii.h"
@@ -26,6 +27,7 @@
 #include "ops/cli/setup/bundle.h"
 #include "ops/cli/setup/grow_plan.h"
 #include "ops/cli/setup/member_options.h"
+#include "ops/cli/setup/node_program.h"
 #include "ops/cli/setup/setup_plan.h"
 #include "ops/cli/setup_files.h"
 #include "ops/cli/setup_member.h"
@@ -67,20 +69,6 @@ std::string OwnName() {
   std::string full = found->ai_canonname == nullptr ? name.data() : found->ai_canonname;
   freeaddrinfo(found);
   return ReadHostname(full).ok() ? full : "";
-}
-
-// Those that change more than ports, which a stopped node can store.
-std::vector<std::string> OptionsForRunningNode(const ServiceOptions& options) {
-  std::vector<std::string> names;
-  for (const auto& [name, is_given] : {std::pair{"--acme", options.acme},
-                                       {"--tls-file", !options.tls_files.empty()},
-                                       {"--dkim", !options.dkim_domains.empty()},
-                                       {"--return-domain", !options.return_domain.empty()},
-                                       {"--unsubscribe-url", !options.unsubscribe_url.empty()},
-                                       {"--remote-admin", options.remote_admin}}) {
-    if (is_given) names.emplace_back(name);
-  }
-  return names;
 }
 
 class Setup {
@@ -147,15 +135,39 @@ class Setup {
            (all.domains != before.domains || all.next_hop != before.next_hop);
   }
 
+  // What the stopped node has in its store. Empty if it has none, or that cannot be read.
+  const admin::Backup& Stored() {
+    if (stored_) return *stored_;
+    const std::string& file = files_.node().existing;
+    const std::string bytes =
+        HasNodeStore(file) ? ReadStoredSettings(node::DataDirectoryIn(file)) : "";
+    if (!stored_.emplace().ParseFromString(bytes)) stored_->Clear();
+    return *stored_;
+  }
+
+  // Whether options for the policy were given, and the stopped node's policy has them all.
+  bool StoreHasPolicyOptions() {
+    SetupAnswers before;
+    Recall(files_.node().existing, before);
+    if (!HasPolicyOptions() || (!given_.role.empty() && given_.role != before.role) ||
+        (!given_.domains.empty() && given_.domains != before.domains) ||
+        Stored().policies().empty())
+      return false;
+    const std::string& policy = Stored().policies(0).text();
+    return PolicyWithAnswers(policy, given_).value_or("") == policy;
+  }
+
   bool SetUpStoppedNode() {
     const bool has_ports = files_.HasPorts();
-    if (!services_.Prepare(/*node_runs=*/false) || !PlanFiles({.ports = has_ports}) ||
+    const bool has_policy = StoreHasPolicyOptions();
+    if (!services_.Prepare(/*node_runs=*/false) ||
+        !PlanFiles({.ports = has_ports, .policy = !has_policy || files_.AreUntouched()}) ||
         (!has_ports && !files_.PlanServices(given_)))
       return false;
     const GeneratedFile& file = files_.node();
     const bool has_store = HasNodeStore(file.text);
     const bool needs_cluster =
-        (files_.policy().differs && !files_.policy().edited()) ||
+        (files_.policy().differs && !files_.policy().edited() && !has_policy) ||
         (ChangesHostedDomains() && !CanStartNode(file.path)) ||
         (!given_.hostname.empty() && given_.hostname != node::HostnameIn(files_.InEffect()));
     if (has_store && needs_cluster && !file.existing.empty())
@@ -165,7 +177,7 @@ class Setup {
     if (!files_.Write() || !restore_.InstallKeys(SecretsKeyFileOf(file.text))) return false;
     if (!Start(files_.InEffect())) {
       SayWhatRemains(has_store);
-      if (has_store && HasPolicyOptions()) {
+      if (has_store && HasPolicyOptions() && !has_policy) {
         steps_.Say("Policy",
                    "not compared: the node keeps the one in its store. To compare it, run "
                    "this command when the node runs",
@@ -308,10 +320,15 @@ class Setup {
                      : kAgain,
                  /*ok=*/false);
     }
-    if (!restore_.empty()) steps_.Say("Restore", kAgain, /*ok=*/false);
-    std::vector<std::string> options = OptionsForRunningNode(services_.options());
+    const std::string in_effect = files_.InEffect();
+    // Ports alone do not need the store to be read.
+    if (services_.OptionsLeft({}, in_effect).empty() && restore_.empty()) return;
+    const bool restores = restore_.IsLeft(Stored());
+    if (restores) steps_.Say("Restore", kAgain, /*ok=*/false);
+    std::vector<std::string> options = services_.OptionsLeft(Stored(), in_effect);
     if (!options.empty()) steps_.Say("Services", kAgain, /*ok=*/false);
-    if (!restore_.empty()) options.emplace_back("--restore");
+    if (restores) options.emplace_back("--restore");
+    if (options.empty()) steps_.Say("Settings", "the node's store already has these options");
     // Without systemd, an installation is two runs of one command, and scripts expect 0 from both.
     if (has_store && !options.empty()) {
       session_.Fail(format(
@@ -450,6 +467,7 @@ class Setup {
   SetupServices services_;
   SetupRestore restore_;
   SetupFiles files_;
+  std::optional<admin::Backup> stored_;
   SetupAnswers given_;         // Only the options of this run.
   bool adds_domains_ = true;   // False: `member_` has dealt with those in `given_`.
   bool awaits_start_ = false;  // The node file has changed, and nothing can restart the node.

@@ -51,9 +51,23 @@ bool SetupRestore::InstallKeys(const std::string& path) {
   return key_file_.empty() || session_.Check(AddSecretsKeys(key_file_, path).status());
 }
 
-bool SetupRestore::WasRestored() {
+bool SetupRestore::IsOwnPolicy(const std::string& actor, const std::string& comment,
+                               int64_t seconds) const {
   if (backup_.policies().empty()) return false;
-  const admin::BackupPolicy& restored = backup_.policies(0);
+  const admin::BackupPolicy& own = backup_.policies(0);
+  return actor == own.actor() && comment.starts_with(own.comment()) &&
+         seconds == own.applied_us() / 1'000'000;
+}
+
+bool SetupRestore::IsLeft(const admin::Backup& stored) const {
+  for (int i = 1; i < stored.policies_size(); ++i) {
+    const admin::BackupPolicy& one = stored.policies(i);
+    if (IsOwnPolicy(one.actor(), one.comment(), one.applied_us() / 1'000'000)) return false;
+  }
+  return !empty();
+}
+
+bool SetupRestore::WasRestored() {
   admin::PolicyHistoryResponse history;
   if (!session_.Ask(&admin::Admin::Stub::PolicyHistory, admin::PolicyHistoryRequest(), &history)
            .ok()) {
@@ -62,10 +76,7 @@ bool SetupRestore::WasRestored() {
   // The newest comes first.
   for (int i = 1; i < history.versions_size(); ++i) {
     const admin::PolicyVersion& version = history.versions(i);
-    if (version.actor() == restored.actor() && version.comment().starts_with(restored.comment()) &&
-        version.applied().seconds() == restored.applied_us() / 1'000'000) {
-      return true;
-    }
+    if (IsOwnPolicy(version.actor(), version.comment(), version.applied().seconds())) return true;
   }
   return false;
 }

@@ -3,6 +3,7 @@
 // Threads: one. Errors: printed through Session::Fail(); the functions then return false.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "ops/cli/setup_steps.h"
@@ -28,10 +29,13 @@ class SetupRestore {
   bool InstallKeys(const std::string& path);
   // Into the running node. It does nothing if an earlier run has restored this backup.
   bool Restore();
+  // Whether a stopped node, with `stored` from its store, still lacks the backup.
+  bool IsLeft(const admin::Backup& stored) const;
 
  private:
   // The cluster has had the backup's policy, and has changed it since.
   bool WasRestored();
+  bool IsOwnPolicy(const std::string& actor, const std::string& comment, int64_t seconds) const;
   bool Send(bool dry_run, admin::BackupRestoreResponse* restored);
 
   Steps& steps_;

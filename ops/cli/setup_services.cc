@@ -15,8 +15,11 @@
 #include "ops/cli/member_files.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/setup/certificates.h"
+#include "ops/cli/setup/grow_plan.h"
 #include "proto/acme.grpc.pb.h"
+#include "proto/acme_records.pb.h"
 #include "proto/dkim.grpc.pb.h"
+#include "proto/record.pb.h"
 #include "proto/tls.grpc.pb.h"
 
 namespace holdfast::cli {
@@ -41,6 +44,18 @@ admin::AcmeName AcmeNameOf(const admin::AcmeStatusResponse& status, const std::s
     if (one.name() == name) return one;
   }
   return {};
+}
+
+// Whether a record of this kind, whose name begins with `prefix`, has a plaintext part that `fits`.
+template <typename Open, typename Fits>
+bool HasStoredRecord(const admin::Backup& stored, std::string_view kind, std::string_view prefix,
+                     const Fits& fits) {
+  return std::ranges::any_of(stored.records(), [&](const admin::BackupRecord& one) {
+    record::Value value;
+    Open open;
+    return one.kind() == kind && one.name().starts_with(prefix) &&
+           value.ParseFromString(one.value()) && open.ParseFromString(value.open()) && fits(open);
+  });
 }
 
 }  // namespace
@@ -175,12 +190,65 @@ bool SetupServices::IsStored(const std::string& sha256) const {
   return std::ranges::count(stored_.certificates(), sha256, &admin::TlsCertificate::sha256) > 0;
 }
 
+std::vector<std::string> SetupServices::GivenCertificates() const {
+  std::vector<std::string> all;
+  for (const admin::TlsImportRequest::File& file : certificate_.files()) {
+    const auto read = ReadCertificates(file.content(), absl::UnixEpoch());
+    if (read.ok()) all.push_back(read->certificates(0).sha256());
+  }
+  return all;
+}
+
+bool SetupServices::HasAcme(const admin::Backup& stored) const {
+  return HasStoredRecord<record::AcmeAccount>(stored, "acme", "account", [this](const auto& acme) {
+    const auto is_shared = [&acme](const std::string& name) {
+      return std::ranges::count(acme.shared_names(), name) > 0;
+    };
+    return acme.enabled() && std::ranges::all_of(options_.shared_names, is_shared) &&
+           (options_.acme_directory.empty() || options_.acme_directory == acme.directory()) &&
+           (acme_authority_.empty() || acme_authority_ == acme.authority());
+  });
+}
+
+std::vector<std::string> SetupServices::OptionsLeft(const admin::Backup& stored,
+                                                    const std::string& node_file) const {
+  const auto has_certificate = [&stored](const std::string& sha256) {
+    return HasStoredRecord<record::Certificate>(
+        stored, "certificate", "", [&sha256](const auto& one) { return one.sha256() == sha256; });
+  };
+  const auto has_key = [&stored](const std::string& domain) {
+    return HasStoredRecord<record::DkimKey>(stored, "dkim", domain + "/", [](const auto& key) {
+      return key.state() != record::DkimKey::REMOVED;
+    });
+  };
+  const std::string policy = stored.policies().empty() ? "" : stored.policies(0).text();
+  const auto lacks = [&](std::string ServiceOptions::*option) {
+    ServiceOptions stream;
+    stream.*option = options_.*option;
+    const absl::StatusOr<std::string> text = PolicyWithServices(policy, stream);
+    return !text.ok() || *text != policy;
+  };
+  const bool has_admin_port =
+      ParseMemberFile(node_file).value_or(config::NodeConfig()).admin().has_tcp();
+  std::vector<std::string> names;
+  for (const auto& [name, is_left] :
+       {std::pair{"--acme", options_.acme && !HasAcme(stored)},
+        {"--tls-file",
+         !options_.tls_files.empty() && std::ranges::none_of(GivenCertificates(), has_certificate)},
+        {"--dkim", !std::ranges::all_of(options_.dkim_domains, has_key)},
+        {"--return-domain", lacks(&ServiceOptions::return_domain)},
+        {"--unsubscribe-url", lacks(&ServiceOptions::unsubscribe_url)},
+        {"--remote-admin", options_.remote_admin && !has_admin_port}}) {
+    if (is_left) names.emplace_back(name);
+  }
+  return names;
+}
+
 bool SetupServices::ImportCertificate() {
   if (certificate_.files().empty() || std::exchange(imported_, true)) return true;
   if (steps_.dry_run()) {
-    for (const admin::TlsImportRequest::File& file : certificate_.files()) {
-      const auto read = ReadCertificates(file.content(), absl::UnixEpoch());
-      if (read.ok() && IsStored(read->certificates(0).sha256())) return true;
+    for (const std::string& sha256 : GivenCertificates()) {
+      if (IsStored(sha256)) return true;
     }
     steps_.BeginChange("Certificate", "be imported");
     return true;

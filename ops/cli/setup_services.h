@@ -7,9 +7,11 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "ops/cli/setup/service_plan.h"
 #include "ops/cli/setup_steps.h"
+#include "proto/backup.pb.h"
 #include "proto/tls.pb.h"
 
 namespace holdfast::node {
@@ -39,10 +41,18 @@ class SetupServices {
   // holds. `awaits_start`: the node does not run with them yet.
   bool Enable(const std::string& config, const std::string& text, bool awaits_start);
 
+  // The names of the options that only a running node can carry out, except those that a stopped
+  // one has already: in `stored`, which is from its store, or in its node file.
+  std::vector<std::string> OptionsLeft(const admin::Backup& stored,
+                                       const std::string& node_file) const;
+
  private:
   bool Accept(const absl::Status& status);
   absl::Status CheckCluster();
   bool IsStored(const std::string& sha256) const;
+  // The fingerprints of the first certificate in each --tls-file.
+  std::vector<std::string> GivenCertificates() const;
+  bool HasAcme(const admin::Backup& stored) const;
   bool AddDkimKey(const std::string& domain);
   bool ExtendPolicy();
   bool EnableAcme(const std::string& hostname);

@@ -22,4 +22,8 @@ bool IsNodeFileRight(const std::string& config) {
   return RunProgram({NodeProgram(), "--config", config, "--check"}).ok();
 }
 
+std::string ReadStoredSettings(const std::string& data_dir) {
+  return RunFilter({NodeProgram(), "stored-settings", "--data", data_dir}, "").value_or("");
+}
+
 }  // namespace holdfast::cli

@@ -13,5 +13,8 @@ inline constexpr const char* kServiceConfig = "/etc/holdfast/node.textproto";
 std::string NodeProgram();
 // Runs `holdfastd --check`, which prints any errors to standard error.
 bool IsNodeFileRight(const std::string& config);
+// Runs `holdfastd stored-settings` (node/runtime/store/stored_settings.h). Empty after an error,
+// which it prints.
+std::string ReadStoredSettings(const std::string& data_dir);
 
 }  // namespace holdfast::cli

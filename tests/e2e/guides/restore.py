@@ -128,7 +128,10 @@ def restored(site, hostname):
         for name in (hostname, SHARED):
             site.expect_relays(name)
         expect_equal(node.cli_json("dkim", "list")["keys"][0]["records"], site.dkim, "the DKIM key")
-        return "; ".join(node.status()["warnings"])
+        warnings = "; ".join(node.status()["warnings"])
+        node.terminate()
+        expect("already has these options" in site.setup(node, *options, *site.acme), "the stopped node")
+        return warnings
 
 
 def an_overwritten_key_is_named_with_its_remedy(site):

@@ -154,11 +154,13 @@ class Machine:
         for options in 2 * (("--trust", "10.1.0.0/16"), ("--next-hop", "127.0.0.1:9"), ("--postmaster", "b@c.test")):
             self.setup(*options, code=1, says="the node is stopped")
         expect_equal(files(), before, "the files")
-        for options in 2 * (("--dkim", "other.example"), self.tls, ("--remote-admin",)):
+        (self.node.directory / "other").mkdir()
+        other = tuple(map(str, certs.self_signed(self.node.directory / "other", "other.example")))
+        for options in 2 * (("--dkim", "example.com,other.example"), ("--tls-file", *other), ("--remote-admin",),
+                            ("--return-domain", "other.example"), ("--unsubscribe-url", "https://other.example")):
             self.setup(*options, code=1, says=f"a stopped node cannot store {options[0]}.")
         expect_equal(files(), before, "the files")
         expect("again" not in self.setup("--submission", says="stored for its next start"), "ports need one run")
-        self.setup("--trust", "198.51.100.0/24", says="not compared")
         self.setup("--listen", "127.0.0.1:26", says="stored for its next start")
         for _ in range(2):
             self.node.start()
@@ -166,6 +168,23 @@ class Machine:
             wait_until(lambda: not (self.node.data / "member.pending").exists(), SECONDS, "the cluster has the port")
             self.node.terminate()
         self.node.start()
+
+    def a_stopped_node_accepts_what_it_has(self) -> None:
+        acme = ("--accept-terms", "--acme-directory", "https://127.0.0.1:1/", "--shared-name", "mail.example.com")
+        self.node.cli("acme", "enable", *acme)
+        self.node.cli("dkim", "add", "late.example")
+        self.node.cli("dkim", "remove", "example.net", "--force")
+        self.node.cli("policy", "apply", "-",
+                      input_text=self.node.cli("policy", "show").stdout.replace("ops@example.org", "new@example.org"))
+        self.node.kill()  # The last changes are then only in the log.
+        for options in (self.services, ("--dkim", "late.example"), ("--return-domain", "bounce.example.com"), acme,
+                        ("--trust", "198.51.100.0/24"), ("--postmaster", "new@example.org")):
+            said = self.setup(*options)
+            expect("again" not in said and "not compared" not in said, said)
+        self.setup(*self.services, "--dkim", "example.net", code=1, says="cannot store --dkim.")
+        self.setup(*acme, "--shared-name", "other.example", code=1, says="cannot store --acme.")
+        self.node.start()
+        self.node.cli("acme", "disable")
 
     def a_running_node_records_its_options(self) -> None:
         self.setup("--listen", "127.0.0.1:25")
@@ -215,7 +234,8 @@ def main() -> int:
             counter.run("all ports have IPv6", machine.all_ports_have_ipv6)
         else:
             counter.skip("all ports have IPv6", "this machine has no IPv6")
-        for case in (machine.a_stopped_node_refuses_what_is_in_its_store, machine.a_running_node_records_its_options):
+        for case in (machine.a_stopped_node_refuses_what_is_in_its_store, machine.a_stopped_node_accepts_what_it_has,
+                     machine.a_running_node_records_its_options):
             counter.run(case.__name__.replace("_", " "), case)
     counter.run("a stopped backup MX takes no new domain", a_stopped_backup_mx_takes_no_new_domain)
     return counter.finish()
