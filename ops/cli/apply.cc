@@ -119,6 +119,7 @@ struct ApplyArguments {
   bool dry_run = false;
   bool adopt = false;
   bool asks = false;
+  bool warns = false;  // Of removals, instead of the question.
   ApplyOptions options;
   NodeRenewalRequest renewal;
 };
@@ -172,6 +173,22 @@ class ApplyRun {
     return text != confirmed_;
   }
 
+  // Whole objects are removed only with --prune, which needs no warning.
+  void WarnOfRemovals(const ApplyPlan& plan, const MemberPlan& members) {
+    std::vector<std::string> titles;
+    for (const ApplyStep& step : plan.steps) {
+      if (step.removes && step.change.action() != "remove") titles.push_back(step.place.text);
+    }
+    for (const MemberStep& step : members.steps) {
+      if (RemovesFromMember(step)) titles.push_back(step.place.text);
+    }
+    if (titles.empty()) return;
+    session_.err() << format(
+        "warning: these steps remove or replace settings: {}. To keep the others when you add one, "
+        "edit the output of `holdfast export`\n",
+        Shown(format("{}", fmt::join(titles, ", ")), kOmittedCharactersMax));
+  }
+
   // Each is read once, because it may be a pipe.
   absl::StatusOr<std::string> SecretAt(const config::SecretReference& reference) {
     const auto [entry, is_new] = secrets_.try_emplace(reference.SerializeAsString());
@@ -217,6 +234,7 @@ class ApplyRun {
     plan.problems.insert(plan.problems.end(), members.problems.begin(), members.problems.end());
     if (!IsValid(plan.problems) || (!arguments_.dry_run && !PrepareMembers(members))) return false;
     if (NeedsConfirmation(plan, members)) return true;
+    if (arguments_.warns) WarnOfRemovals(plan, members);
     for (const std::string& one : plan.uncompared_secrets) {
       report_.add_uncompared_secrets(Shown(one));
       session_.err() << format("note: not compared: {}\n", Shown(one));
@@ -469,14 +487,17 @@ void AddClusterApply(CLI::App& app, Session& session) {
       "It also has the services and the members' names; changing those restarts one node at a "
       "time.\n"
       "It is checked before the first change. Changes of membership are printed as commands.\n"
+      "Each block replaces all of its settings, so start from the output of `holdfast export`.\n"
       "On a terminal it asks before it removes anything. If it is interrupted, run it again.\n"
       "`holdfast policy check` checks the file without a cluster.\n"
       "Examples:\n"
+      "  holdfast export > cluster.textproto    # then edit it\n"
       "  holdfast apply cluster.textproto --dry-run\n"
       "  holdfast apply cluster.textproto --prune --reason \"ticket 4711\"");
   session.OnRun(verb, [&session, arguments, verb] {
     arguments->options.now = SystemClock().Now();
-    arguments->asks = ShouldAsk(session, *verb) && !arguments->dry_run && arguments->file != "-";
+    arguments->asks = !arguments->dry_run && ShouldAskAbout(session, *verb, arguments->file);
+    arguments->warns = !arguments->dry_run && !arguments->asks && verb->count("--yes") == 0;
     ApplyRun(session, *arguments).Run();
   });
 }

@@ -180,10 +180,11 @@ void DefineCommands(CLI::App& app, Session& session,
       "  holdfast trace jane@big.example --since 3d\n"
       "  holdfast destination list\n"
       "  holdfast queue list --destination example.com --output json\n"
-      "  holdfast policy apply policy.textproto --reason \"new smarthost\"\n"
+      "  holdfast policy edit --reason \"new smarthost\"\n"
       "  holdfast cert ca --out ca\n"
       "Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 the node cannot be reached,\n"
-      "4 a difference, with `apply --dry-run` and `policy diff --exit-code`.");
+      "4 a difference: with `apply --dry-run` or `policy diff --exit-code`, or a password or\n"
+      "secret that `apply` has kept because --set-secrets is missing.");
   app.set_version_flag("--version", node::kVersion);
   AddGlobalOptions(app, session.options());
   AddVerbs(app, session, only_for);

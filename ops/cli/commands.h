@@ -67,7 +67,8 @@ bool CanBindAfterRestart(Session& session);
 bool IsNodeFileOf(Session& session, const std::string& config, uint64_t node_id);
 
 // Prints the settings that the policy `before` has and `after` lacks.
-void NoteRemovedSettings(Session& session, std::string_view before, std::string_view after);
+void NoteRemovedSettings(Session& session, std::string_view before, std::string_view after,
+                         std::string_view sort = "note");
 
 // One a line, as compilers do, so that editors can jump there. `sort` precedes each text.
 void PrintProblems(const google::protobuf::RepeatedPtrField<admin::PolicyProblem>& problems,

@@ -18,6 +18,12 @@ bool ShouldAsk(const Session& session, const CLI::App& verb) {
          !verb.get_option("--yes")->as<bool>();
 }
 
+bool ShouldAskAbout(Session& session, const CLI::App& verb, std::string_view file) {
+  if (!IsStandardInput(file)) return ShouldAsk(session, verb);
+  return session.to_terminal() && !session.json() && !verb.get_option("--yes")->as<bool>() &&
+         session.ReadFromTerminal();
+}
+
 bool IsDeliberate(const CLI::App& verb) {
   return verb.get_option("--yes")->as<bool>() || verb.count("--reason") > 0;
 }

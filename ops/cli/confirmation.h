@@ -21,10 +21,15 @@ inline std::string RefuseEmptySelector(const std::string& value) {
   return value.empty() ? "the value is empty; leave the option out to drop the condition" : "";
 }
 
+inline bool IsStandardInput(std::string_view file) { return file == "-" || file == "/dev/stdin"; }
+
 // The functions below need a `verb` with this flag.
 void AddYesFlag(CLI::App* verb);
 // Standard input and output are a terminal, and neither --yes nor JSON output was given.
 bool ShouldAsk(const Session& session, const CLI::App& verb);
+// The same for a command that reads `file`. If that is standard input, the answer comes from the
+// controlling terminal.
+bool ShouldAskAbout(Session& session, const CLI::App& verb, std::string_view file);
 // --yes or --reason was given.
 bool IsDeliberate(const CLI::App& verb);
 

@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <istream>
+#include <ostream>
 #include <utility>
 
 #include "base/clock.h"
@@ -170,16 +171,15 @@ void AddDiff(CLI::App* policy, Session& session) {
   });
 }
 
-void PrintSettings(Session& session, std::string_view title, const ConfigSettings& settings) {
+void PrintSettings(std::ostream& out, std::string_view title, const ConfigSettings& settings) {
   const std::vector<std::string> lines = SettingLines(settings);
   if (lines.empty()) return;
-  session.err() << title << '\n';
+  out << title << '\n';
   for (size_t i = 0; i < std::min(lines.size(), kRemovedLinesMax); ++i) {
-    session.err() << "  " << Shown(lines[i], kRemovedLineCharactersMax) << '\n';
+    out << "  " << Shown(lines[i], kRemovedLineCharactersMax) << '\n';
   }
   if (lines.size() > kRemovedLinesMax) {
-    session.err() << format("  and {} more; see `holdfast policy diff`\n",
-                            lines.size() - kRemovedLinesMax);
+    out << format("  and {} more; see `holdfast policy diff`\n", lines.size() - kRemovedLinesMax);
   }
 }
 
@@ -191,10 +191,21 @@ std::string PolicyTextOf(Session& session, uint64_t version) {
   return session.Ask(&Stub::PolicyShow, request, &response).ok() ? response.policy_text() : "";
 }
 
-// Asks before a stale file reverts newer changes, and pins the version that was compared. A file
-// does not record which version it was copied from, so the most similar one is assumed. False: do
-// not apply.
-bool ConfirmIfStale(Session& session, const std::string& file, admin::PolicyApplyRequest* request) {
+// Whether `wanted` drops a route or most of the policy, as a fragment does. Smaller removals from a
+// file are usually edits of a fresh copy.
+bool MayBeFragment(const ConfigSettings& current, const ConfigSettings& wanted) {
+  const ConfigSettings lost = SettingsWithout(current, wanted);
+  const auto is_route = [](const ConfigSetting& one) {
+    return one.block.starts_with("routes {") && one.field.empty();
+  };
+  return 2 * lost.size() > current.size() || std::ranges::any_of(lost, is_route);
+}
+
+// Asks before a fragment replaces the policy or a stale file reverts newer changes, and pins the
+// version that was compared. A file does not record which version it was copied from, so the most
+// similar one is assumed. False: do not apply.
+bool ConfirmReplacement(Session& session, const std::string& file,
+                        admin::PolicyApplyRequest* request) {
   const std::optional<ConfigSettings> wanted = PolicySettingsOf(request->policy_text());
   if (!wanted) return true;  // The node reports the syntax error.
   admin::PolicyHistoryRequest recent;
@@ -214,31 +225,34 @@ bool ConfirmIfStale(Session& session, const std::string& file, admin::PolicyAppl
       base = i;
     }
   }
-  if (base == 0) return true;
-  session.err() << format(
-      "{} appears to be based on version {}. It may revert these later changes:\n", file,
-      history.versions(base).version());
-  for (int i = base - 1; i >= 0; --i) {
-    const admin::PolicyVersion& later = history.versions(i);
-    session.err() << format("  version {}, {}, by {}{}{}\n", later.version(),
-                            TimeText(later.applied()), Shown(later.actor()),
-                            later.comment().empty() ? "" : ": ", Shown(later.comment()));
+  const ConfigSettings lost = SettingsWithout(current, *wanted);
+  const bool is_piped = IsStandardInput(file);
+  if (is_piped ? lost.empty() : base == 0 && !MayBeFragment(current, *wanted)) return true;
+  if (is_piped || base == 0) {
+    session.out() << format(
+        "{} replaces the whole policy. To add a setting, use `holdfast policy edit`.\n",
+        is_piped ? "The input" : file);
+  } else {
+    session.out() << format(
+        "{} appears to be based on version {}. Unlike `holdfast policy edit`, it may revert these "
+        "later changes:\n",
+        file, history.versions(base).version());
+    for (int i = base - 1; i >= 0; --i) {
+      const admin::PolicyVersion& later = history.versions(i);
+      session.out() << format("  version {}, {}, by {}{}{}\n", later.version(),
+                              TimeText(later.applied()), Shown(later.actor()),
+                              later.comment().empty() ? "" : ": ", Shown(later.comment()));
+    }
   }
-  PrintSettings(session, "It removes or changes:", SettingsWithout(current, *wanted));
-  PrintSettings(session, "It adds:", SettingsWithout(*wanted, current));
-  session.err() << "Apply it anyway? [y/N] " << std::flush;
-  std::string answer;
-  std::getline(session.in(), answer);
-  session.AllowSeconds(session.options().timeout_seconds);
+  PrintSettings(session.out(), "It removes or changes:", lost);
+  PrintSettings(session.out(), "It adds:", SettingsWithout(*wanted, current));
   request->set_expected_version(history.versions(0).version());
-  if (answer.starts_with('y') || answer.starts_with('Y')) return true;
-  session.Fail(
-      "not applied. Start from the current policy: holdfast policy show > policy.textproto");
-  return false;
+  return Confirm(session, "Apply it anyway", "It takes effect at once.");
 }
 
 // Used by apply, edit and rollback. False: no new version was stored.
-bool Apply(Session& session, const admin::PolicyApplyRequest& request, const std::string& file) {
+bool Apply(Session& session, const admin::PolicyApplyRequest& request, const std::string& file,
+           std::string_view removals = "note") {
   admin::PolicyApplyResponse response;
   if (!session.Call(&Stub::PolicyApply, request, &response)) return false;
   if (session.json()) session.PrintJson(response);
@@ -252,7 +266,7 @@ bool Apply(Session& session, const admin::PolicyApplyRequest& request, const std
   if (response.unchanged()) return false;
   if (response.version() > 1) {
     NoteRemovedSettings(session, PolicyTextOf(session, response.version() - 1),
-                        request.policy_text());
+                        request.policy_text(), removals);
   }
   session.TellWhere();
   return true;
@@ -352,8 +366,10 @@ void AddApply(CLI::App* policy, Session& session) {
   verb->add_flag("--force")->description("apply a file without settings, which resets the policy");
   AddYesFlag(verb);
   verb->footer(
-      "The file replaces the whole policy, and removed settings are listed. On a terminal, a file\n"
-      "that lacks recent changes needs confirmation. Sizes such as \"50M\" are stored as numbers.\n"
+      "The file replaces the whole policy, and removed settings are listed. To add a setting, use\n"
+      "`holdfast policy edit`. On a terminal it asks if a file lacks recent changes, a route or "
+      "most\n"
+      "settings, or standard input lacks any. Sizes such as \"50M\" are stored as numbers.\n"
       "Examples:\n"
       "  holdfast policy show > policy.textproto    # then edit it\n"
       "  holdfast policy apply policy.textproto --reason \"new smarthost\"\n"
@@ -365,9 +381,10 @@ void AddApply(CLI::App* policy, Session& session) {
     }
     if (verb->count("--force") == 0 && !CheckNotEmptied(session, *file, request->policy_text()))
       return;
-    const bool may_ask =
-        ShouldAsk(session, *verb) && *file != "-" && request->expected_version() == 0;
-    if (!may_ask || ConfirmIfStale(session, *file, request.get())) Apply(session, *request, *file);
+    const bool is_meant = verb->count("--yes") > 0 || request->expected_version() != 0;
+    const bool may_ask = !is_meant && ShouldAskAbout(session, *verb, *file);
+    if (!may_ask || ConfirmReplacement(session, *file, request.get()))
+      Apply(session, *request, *file, is_meant || may_ask ? "note" : "warning");
   });
 }
 
@@ -459,11 +476,12 @@ void PrintProblems(const Problems& problems, const std::string& file, std::strin
   }
 }
 
-void NoteRemovedSettings(Session& session, std::string_view before, std::string_view after) {
+void NoteRemovedSettings(Session& session, std::string_view before, std::string_view after,
+                         std::string_view sort) {
   const std::optional<ConfigSettings> old_settings = PolicySettingsOf(before);
   const std::optional<ConfigSettings> new_settings = PolicySettingsOf(after);
   if (!old_settings || !new_settings) return;
-  PrintSettings(session, "note: these settings were removed or changed:",
+  PrintSettings(session.err(), format("{}: these settings were removed or changed:", sort),
                 SettingsWithout(*old_settings, *new_settings));
 }
 
@@ -473,6 +491,8 @@ void AddPolicy(CLI::App& app, Session& session) {
   policy->require_subcommand(1);
   policy->footer(
       "Examples:\n"
+      "  holdfast policy edit\n"
+      "  holdfast policy show > policy.textproto    # then edit it\n"
       "  holdfast policy check policy.textproto\n"
       "  holdfast policy diff policy.textproto\n"
       "  holdfast policy apply policy.textproto --reason \"new smarthost\"");

@@ -107,7 +107,7 @@ void AddProviders(CLI::App& policy, Session& session) {
   verb->footer(
       "Prints policy text and changes nothing. It needs no running node.\n"
       "Examples:\n"
-      "  holdfast policy providers >> policy.textproto");
+      "  holdfast policy show > policy.textproto && holdfast policy providers >> policy.textproto");
   session.OnRun(verb, [&session] {
     if (!session.json()) {
       session.out() << kProviderLimits;

@@ -382,6 +382,12 @@ bool Session::to_terminal() const { return &streams_.out == &std::cout && isatty
 
 bool Session::from_terminal() const { return &streams_.in == &std::cin && isatty(STDIN_FILENO); }
 
+bool Session::ReadFromTerminal() {
+  auto terminal = std::make_shared<std::ifstream>("/dev/tty");
+  if (terminal->is_open()) terminal_ = std::move(terminal);
+  return terminal_ != nullptr;
+}
+
 void Session::PrintJson(const google::protobuf::Message& message) {
   google::protobuf::util::JsonPrintOptions json_options;
   json_options.preserve_proto_field_names = true;

@@ -49,7 +49,7 @@ class Session {
   explicit Session(const Streams& streams) : streams_(streams) {}
 
   GlobalOptions& options() { return options_; }
-  std::istream& in() { return streams_.in; }
+  std::istream& in() { return terminal_ ? *terminal_ : streams_.in; }
   std::ostream& out() { return streams_.out; }
   std::ostream& err() { return streams_.err; }
   bool json() const { return options_.output != "table"; }
@@ -235,6 +235,9 @@ class Session {
   bool to_terminal() const;
   // Standard input is a terminal, so that a question can be answered.
   bool from_terminal() const;
+  // For a command whose input is standard input: in() is the controlling terminal from now on.
+  // False if there is none.
+  bool ReadFromTerminal();
 
   // The message as JSON, one line.
   void PrintJson(const google::protobuf::Message& message);
@@ -268,6 +271,7 @@ class Session {
   static std::string Actor();
 
   const Streams streams_;
+  std::shared_ptr<std::istream> terminal_;
   GlobalOptions options_;
   std::function<void()> action_;
   std::chrono::system_clock::time_point deadline_;

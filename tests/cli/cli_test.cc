@@ -520,7 +520,7 @@ TEST_F(CliTest, ApplyListsTheSettingsThatItRemoves) {
   const Ran ran = Run({"policy", "apply", "-"}, "trusted_networks: '::1' mail_name: 'a.example'");
   EXPECT_EQ(ran.out, "version 2 applied\n");
   EXPECT_EQ(ran.err,
-            "note: these settings were removed or changed:\n"
+            "warning: these settings were removed or changed:\n"
             "  trusted_networks: \"10.0.0.0/8\"\n" +
                 std::string(kWhere));
   EXPECT_NE(Run({"policy", "rollback", "1"}).err.find("  mail_name: "), std::string::npos);

@@ -18,10 +18,12 @@ from cases import expect, expect_equal, wait_until
 SECONDS = 60
 
 
-def on_terminal(node, *arguments, typed="", when_asked=None):
-    """Returns the exit code, and all that the terminal showed."""
+def on_terminal(node, *arguments, typed="", when_asked=None, piped=None):
+    """Returns the exit code, and all that the terminal showed. `piped` comes through a pipe, as from a shell."""
     ours, theirs = pty.openpty()
     command = [harness.find_binary(node.client), "--socket", str(node.socket), *arguments]
+    if piped is not None:
+        command = ["setsid", "--ctty", "--wait", "sh", "-c", 'printf %s "$0" | "$@"', piped, *command]
     with subprocess.Popen(command, stdin=theirs, stdout=theirs, stderr=theirs) as process:
         os.close(theirs)
         shown = b""
@@ -116,6 +118,49 @@ def apply_asks_before_a_removal(node, _):
     for arguments in ([str(more)], [str(file), "--yes"]):
         code, shown = on_terminal(node, "apply", *arguments)
         expect(code == 0 and "1 change made" in shown and "[y/N]" not in shown, shown)
+
+
+def a_fragment_closes_no_port_unasked(node, _):
+    before, fragment = node.cli("export").stdout, f'services {{ api {{ address: "127.0.0.1:{harness.free_port()}" }} }}'
+    port = f'address: "127.0.0.1:{node.smtp_port}"'
+    code, shown = on_terminal(node, "apply", "-", piped=fragment, typed="n")
+    expect(code == 1 and re.search(rf"- listeners .*{port}.*\[y/N\]", shown, re.S), shown)
+    expect_equal(node.cli("export").stdout, before, "the cluster")
+    for arguments, typed in (([], "y"), (["--yes"], "")):
+        code, shown = on_terminal(node, "apply", "-", *arguments, piped=fragment, typed=typed)
+        expect(code == 0 and ("[y/N]" in shown) == bool(typed) and "warning" not in shown, shown)
+        expect(port not in node.cli("export").stdout, "the port is open")
+        node.cli("apply", "-", input_text=before)
+    said = node.cli("apply", "-", input_text=fragment).stderr
+    expect("warning: " in said and "holdfast export" in said and port not in node.cli("export").stdout, said)
+    node.cli("apply", "-", input_text=before)
+
+
+def a_fragment_removes_no_route_unasked(node, _):
+    before, fragment = policy(node), 'streams { name: "bulk" }\n'
+    file = node.directory / "fragment.textproto"
+    file.write_text(fragment)
+    for name in ("-", "/dev/stdin", str(file)):
+        code, shown = on_terminal(node, "policy", "apply", name, piped=None if name == str(file) else fragment)
+        expect(code == 1 and re.search(r"policy edit.*routes \{.*\[y/N\]", shown, re.S), shown)
+        expect_equal(policy(node), before, "the policy")
+    code, shown = on_terminal(node, "policy", "apply", "-", piped=before + fragment)
+    expect(code == 0 and "[y/N]" not in shown and policy(node) == before + fragment, shown)
+    code, shown = on_terminal(node, "policy", "apply", "-", piped=fragment, typed="y")
+    expect(code == 0 and policy(node) == fragment, shown)
+    node.cli("policy", "apply", "-", input_text=before)
+    said = node.cli("policy", "apply", "-", input_text=fragment).stderr
+    expect(said.startswith("warning: ") and "routes {" in said and policy(node) == fragment, said)
+    node.cli("policy", "apply", "-", input_text=before)
+
+
+def the_help_names_the_exit_code_of_a_kept_secret(node, _):
+    node.cli("secret", "set", "kept", input_text="old\n")
+    (node.directory / "value").write_text("new\n")
+    text = f'secrets {{ name: "kept" value {{ file: "{node.directory}/value" }} }}'
+    expect_equal(node.cli("apply", "-", input_text=text, check=False).returncode, 4, "the exit code")
+    expect("--set-secrets" in node.cli("help").stdout.partition("Exit codes:")[2], "the help omits it")
+    node.cli("secret", "remove", "kept")
 
 
 def an_empty_policy_file_needs_force(node, _):
@@ -256,7 +301,8 @@ def main():
                      setup_does_not_revert_later_changes, setup_keeps_an_edited_policy_file,
                      a_stale_policy_file_needs_confirmation, queue_cat_keeps_tabs_on_a_terminal,
                      blank_lines_after_a_secret_are_ignored, an_empty_policy_file_needs_force,
-                     apply_asks_before_a_removal,
+                     apply_asks_before_a_removal, a_fragment_closes_no_port_unasked,
+                     a_fragment_removes_no_route_unasked, the_help_names_the_exit_code_of_a_kept_secret,
                      regular_spellings_are_accepted, ending_mail_by_a_selection_needs_confirmation,
                      mail_that_arrives_during_the_question_is_spared, other_irreversible_commands_ask):
             counter.run(case.__name__.replace("_", " "), case, node, sink)
