@@ -84,6 +84,8 @@ class Bazel:
         if os.environ.get("HOLDFAST_BIN") and self._config == "opt":
             # Bazel does not see changes of these programs.
             flags += ("--nocache_test_results", f"--test_env=HOLDFAST_PREBUILT={os.environ['HOLDFAST_BIN']}")
+        if os.environ.get("HOLDFAST_SECONDS_AHEAD"):
+            flags += ("--nocache_test_results", "--test_env=HOLDFAST_SECONDS_AHEAD", "--test_env=HOLDFAST_CLOCK_SHIM")
         waiting, failed = set(labels), 0
         with tempfile.NamedTemporaryFile() as events, concurrent.futures.ThreadPoolExecutor(1) as pool:
             run = pool.submit(self._run, "test", f"--build_event_json_file={events.name}", *flags, "--", *labels)

@@ -10,9 +10,11 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import os
+import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Iterator
@@ -162,6 +164,20 @@ def run_steps(run: Run, steps: tuple[Step, ...], repeat: int | None = None) -> N
             run.test(step, repeat)
 
 
+def run_ahead(run: Run, years: int) -> str:
+    """Only the tests' processes get the later clock, through a preloaded library. Returns what it left out."""
+    run.build("build of the clock's library", "opt", ["//ops/chaos:fault_shim.so"])
+    if run.failed:
+        return "all tests, because the build failed."
+    # Some tests run programs as other users, who cannot read Bazel's directories.
+    with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as folder:
+        os.chmod(folder, 0o755)
+        os.environ["HOLDFAST_CLOCK_SHIM"] = shutil.copy(ROOT / "build/bin/ops/chaos/fault_shim.so", folder)
+        os.environ["HOLDFAST_SECONDS_AHEAD"] = str(years * 366 * 24 * 3600)
+        run_steps(run, test_tiers.NAMED[:2])
+    return "the other tests, and the sanitizers."
+
+
 def check_sources(run: Run) -> None:
     with run.command_beside("format, layers, sizes", sys.executable, "ops/lint/tidy.py"):
         run.command("declared dependencies", sys.executable, "ops/lint/layering.py")
@@ -232,6 +248,8 @@ def make_parser() -> argparse.ArgumentParser:
                        help="flake8, mypy, Biome and the documentation site")
     tiers.add_argument("--all", dest="tier", action="store_const", const="all",
                        help="the three tiers of CI, the other process tests and cases, and the mutation tests")
+    tiers.add_argument("--years-ahead", type=int, choices=range(1, 51), metavar="N",
+                       help="the quick tests and those of the guides, or the named ones, with a clock N years ahead")
     parser.add_argument("--repeat", type=int, metavar="N", help="run the named tests N times, beside a CPU load")
     parser.add_argument("--oracle", metavar="DIR", help="directory of other projects' test data: see CONTRIBUTING.md")
     return parser
@@ -255,16 +273,20 @@ def main() -> int:
         if options.tier == "extended" and not options.names:
             targets = test_tiers.gate(selected, (ROOT / "tests/gate.txt").read_text())
             os.environ["HOLDFAST_GATE"] = "1"
+        if options.years_ahead and not options.names:
+            targets = [target for target in selected if target.quick or target.follows_guide]
     except LookupError as error:
         parser.error(str(error))
     quick = options.tier == "quick"
-    if not quick or options.names and not all(target.quick for target in targets):
+    if not quick or (options.names or options.years_ahead) and not all(target.quick for target in targets):
         subprocess.run(["ops/dev", "setup", "test"], cwd=ROOT, check=True)
     steps = test_tiers.ALL if options.tier == "all" else test_tiers.EXTENDED
     (ROOT / "build").mkdir(exist_ok=True)
     with open(ROOT / "build" / ("test.log" if quick else "test-extended.log"), "w") as log:
         run = Run(targets, log)
-        if options.names:
+        if options.years_ahead:
+            left_out = run_ahead(run, options.years_ahead)
+        elif options.names:
             run_steps(run, test_tiers.NAMED if quick else test_tiers.ALL, options.repeat)
             left_out = "all tests with other names."
         elif quick:
@@ -273,7 +295,7 @@ def main() -> int:
             left_out = run_checks(run)
         else:
             left_out = run_extended(run, steps, options.oracle, len(selected) - len(targets))
-        return run.finish(MINUTES_MAX[options.tier], left_out)
+        return run.finish(MINUTES_MAX["extended" if options.years_ahead else options.tier], left_out)
 
 
 if __name__ == "__main__":

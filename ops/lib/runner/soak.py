@@ -100,6 +100,8 @@ def all_parts(minutes: int, rounds: int, labels: list[str]) -> list[Part]:
         script("mailing", "bulk/scenario.py --recipients 200000"),
         script("idempotency keys", "bulk/idempotency.py --requests 10000 --kills 10 --only repeats"),
         *(dev(label.rpartition("/")[2].replace(":", "/").removesuffix("_test"), f"test {label}") for label in labels),
+        dev("clock one year ahead", "test --years-ahead 1"),
+        dev("clock ten years ahead", "test --years-ahead 10"),
         dev("relocatable archive", "soak archive"),
         dev("Debian 13", "soak debian13"),
         dev("installation guide", "soak install"),

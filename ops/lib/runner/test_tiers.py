@@ -26,6 +26,10 @@ class Target:
         return self.has("quick") or self.compiled and not self.has("noasan") and self.label.startswith(QUICK_UNIT_TESTS)
 
     @property
+    def follows_guide(self) -> bool:
+        return self.label.startswith("//tests/e2e/guides:") or self.label.endswith("_guide_test")
+
+    @property
     def heavy(self) -> bool:
         return self.has("heavy", "noasan")
 

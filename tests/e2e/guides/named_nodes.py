@@ -12,6 +12,7 @@ import guide
 import harness
 import installed
 import netns
+import tools
 from cases import HANG_SECONDS, expect, expect_equal, wait_until
 from installed import Machine, Site
 
@@ -39,7 +40,8 @@ def the_guides_python_example_works(site: Site, workstation: Machine) -> None:
     says(workstation, "context add guest --bundle guest.bundle")
     says(workstation, "context export guest --out keys")
     admin_protos.generate(workstation.directory)
-    run = workstation.run("env", "-i", sys.executable, "-c", code.replace("mx1.example.com", first.name))
+    run = workstation.run("env", "-i", *tools.CLOCK, sys.executable, "-c",
+                          code.replace("mx1.example.com", first.name))
     expect(f"{site.nodes[1].name} UP" in run.stdout, run.stdout + run.stderr)
 
 

@@ -28,6 +28,8 @@ class Pebble:
         self.address = f"{host}:{harness.free_port()}"
         self.directory = f"https://{self.address}/dir"
         self._management = f"{host}:{harness.free_port()}"
+        # Pebble keeps the real clock under `ops/dev test --years-ahead`. Half of the lifetime is left then.
+        lifetime_seconds += 2 * int(os.environ.get("HOLDFAST_SECONDS_AHEAD", 0))
         config = self._folder / "config.json"
         config.write_text(json.dumps({"pebble": {
             "listenAddress": self.address, "managementListenAddress": self._management, "httpPort": http_port,

@@ -1,9 +1,13 @@
 """Runs external programs and checks their exit codes."""
 
+import os
 import subprocess
 
 import cases
 import harness
+
+# Arguments for `env -i`, so that a program keeps the clock of `ops/dev test --years-ahead`.
+CLOCK = [f"{name}={os.environ.get(name, '')}" for name in ("LD_PRELOAD", "HOLDFAST_SECONDS_AHEAD")]
 
 
 def run_client(command, stdin=b"", environment=None, codes=(0,), seconds=60):
