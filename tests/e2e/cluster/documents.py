@@ -13,6 +13,7 @@ import textwrap
 import cases
 import certs
 import config_fields
+import guide
 import harness
 import tools
 from cases import expect, expect_equal
@@ -32,11 +33,20 @@ PLANTED_FAULTS = (
     ("storage { nosuch: 1 }", '"nosuch"'),
 )
 COMMAND = re.compile(r"^\s*(holdfast .*)$", re.M)
+MANUAL = [path for path in DOCUMENTS if path.name != "CHANGELOG.md"]
+# Settings and options that take a future time. A date of a few days from now would pass every other check.
+FUTURE_DATE = re.compile(r"""(?:\buntil: +|\bexpires: +|--expires[ =]|--at[ =]|_at": +)["']?\d{4}-\d\d-\d\d""")
+# --prune takes only a complete file.
+APPLIES_INPUT = re.compile(r"^.*holdfast (?:policy )?apply (?:-|/dev/stdin)(?![\w`-])(?!.*--prune).*", re.M)
+PRINTS_ALL = re.compile(r"holdfast (?:policy show|export)\b")
+# (What on a page replaces all settings of a kind, how the page must get the present ones.)
+REPLACEMENTS = ((r"holdfast policy apply", r"holdfast policy show|Export the \[policy\]"),
+                (r"^(?:services|policy) \{", r"holdfast export"))
 
 
 def blocks():
     for path in DOCUMENTS:
-        for number, match in enumerate(BLOCK.finditer(path.read_text()), 1):
+        for number, match in enumerate(BLOCK.finditer(guide.text_of(path)), 1):
             yield f"{path.relative_to(harness.ROOT)} block {number}", textwrap.dedent(match.group(1))
 
 
@@ -106,8 +116,6 @@ def checks_of(node, text):
         yield "node file", node_file_is_accepted, text
     elif text.endswith("complete: true\n"):
         return  # A cluster file, which guides/change_cluster.py applies.
-    elif inline := re.search(r"policy apply - <<'END'\n(.*?)^END$", text, re.M | re.S):
-        yield "policy", policy_is_accepted, node, inline[1]
     elif has_field_of("Policy", text) and not re.search(r"^\w+ = .*;$", text, re.M):  # rspamd has `rules` too.
         yield "policy", policy_is_accepted, node, text
     elif has_field_of("NodeConfig", text):
@@ -123,6 +131,34 @@ def fault_is_found(node, text, complaint):
     except cases.CaseFailed as error:
         return expect(complaint in str(error), f"refused for another reason: {error}")
     raise cases.CaseFailed("it was accepted")
+
+
+def no_example_expires():
+    expect(FUTURE_DATE.search('tls_exceptions { until: "2001-01-08" }'), "a planted date is not found")
+    expect_equal([f"{path.name}: {date}" for path in MANUAL if path.parent.name != "reference"
+                  for date in FUTURE_DATE.findall(path.read_text())], [], "dates that must be YYYY-MM-DD")
+
+
+def piped_fragments(text):
+    return [line for line in APPLIES_INPUT.findall(text) if not PRINTS_ALL.search(line)]
+
+
+def fragments(page):
+    return piped_fragments(page) + [found[0] for replaces, keeps in REPLACEMENTS
+                                    if (found := re.search(replaces, page, re.M)) and not re.search(keeps, page)]
+
+
+def nothing_teaches_a_fragment():
+    """`apply` and `policy apply` replace all that they are given a part of. Help and hints are in the programs."""
+    for planted in ("echo 'services { api {} }' | holdfast apply -", "holdfast policy show\nholdfast policy apply - <<E",
+                    "Add this, and apply it with `holdfast policy apply`", "```\nservices {\n}\n```"):
+        expect(fragments(planted), f"a planted fragment is not found: {planted}")
+    found = [f"{path.name}: {one}" for path in MANUAL  # The reference and the design only name the commands.
+             for one in (piped_fragments if path.parent.name in ("reference", "design") else fragments)(path.read_text())]
+    for program in ("ops/cli/holdfast", "node/holdfastd"):
+        texts = re.split(rb"[\0\n]", pathlib.Path(harness.find_binary(program)).read_bytes())
+        found += piped_fragments(b"\n".join(text for text in texts if b"holdfast " in text).decode(errors="replace"))
+    expect_equal(found, [], "instructions that do not start from the present settings")
 
 
 def anchors(path):
@@ -158,6 +194,8 @@ def main():
                 seen.add(name)
         for text, complaint in PLANTED_FAULTS:
             counter.run(f"a planted fault is found: {text}", fault_is_found, node, text, complaint)
+    counter.run("no example has a date that will pass", no_example_expires)
+    counter.run("no page, help or hint teaches a fragment", nothing_teaches_a_fragment)
     counter.run("links in the documents", links_lead_somewhere)
     return counter.finish()
 

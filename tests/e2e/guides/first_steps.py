@@ -20,6 +20,7 @@ import harness
 import installed
 import netns
 import scripted_smtp
+import tools
 from cases import HANG_SECONDS, expect, expect_equal, wait_until
 from tools import must
 
@@ -63,7 +64,7 @@ class Reader:
 
     def command(self, script: str) -> list[str]:
         return ["setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups", "env", "-i", "-C", str(self.clone),
-                f"PATH={os.defpath}", f"HOME={self.clone}", f"SSL_CERT_FILE={self.certificate}",
+                f"PATH={os.defpath}", f"HOME={self.clone}", f"SSL_CERT_FILE={self.certificate}", *tools.CLOCK,
                 "bash", "--norc", "-ec", f"{guide.block(PAGE, 'export PATH').splitlines()[0]}\n{script}"]
 
     def run(self, script: str, typed: str = "") -> str:
@@ -75,6 +76,13 @@ class Reader:
 
     def follow(self, words: str, typed: str = "") -> str:
         return self.run(guide.block(PAGE, words), typed)
+
+    def edit(self, words: str, added: str, typed: str = "") -> str:
+        """Follows a block that opens an editor, and there replaces any route with the block that has `added`."""
+        editor = self.clone / "editor"
+        editor.write_text(f"#!/bin/sh\nrest=$(sed /^routes/d $1)\ncat >$1 <<END\n{guide.block(PAGE, added)}$rest\nEND\n")
+        editor.chmod(0o755)
+        return self.run(f"export EDITOR={editor}\n{guide.block(PAGE, words)}", typed)
 
     def start(self) -> Terminal:
         line = guide.block(harness.ROOT / "README.md", "node/holdfastd").splitlines()[1]
@@ -114,24 +122,25 @@ def the_page_leads_to_signed_mail_at_a_provider(reader: Reader) -> None:
         name, value = re.findall(r"^(\S+)\. IN TXT (.*)", reader.follow("dkim add"), re.M)[0]
         zone[name] = dns_responder.Answer(((dns_responder.TXT, "".join(re.findall('"(.*?)"', value))),))
         wait_until(lambda: must("ss", "-Hlt", "sport = 2526"), HANG_SECONDS, "the receiver listens")
-        reader.follow(":2526\" }")
+        reader.edit("policy edit", ':2526" }')
         expect("<-  235 " in reader.follow("swaks"), "the user has logged in")
         receiver.wait_for("To: you@example.org")
         node.wait_for("event=delivered")
         reader.follow("holdfast trace")
         reader.run("holdfast dkim check example.com")
-        reader.follow("secret set", typed="the provider's password\n")
+        reader.edit("secret set", PROVIDER, typed="the provider's password\n")
         reader.follow("swaks")
         taken = wait_until(lambda: provider.taken, HANG_SECONDS, lambda: node.text)
         expect(b"DKIM-Signature:" in taken[0].content, f"{taken}")
         login = base64.b64decode(provider.said("AUTH")[-1].split()[2])
         expect_equal(login, b"\0apikey\0the provider's password", "AUTH")
-        reader.follow("services {")
+        reader.edit("holdfast export", "services {")
         expect("start it again" in reader.run("! holdfast node restart"), "it has tried a service")
         expect("level=error" not in node.text, node.text)
     with reader.start() as node:
         expect("127.0.0.1:7025" in node.text and must("ss", "-Hlt", "sport = 7025"), node.text)
         reader.run("holdfast user key add shop")
+        expect(must("ss", "-Hlt", "sport = 2525") and PROVIDER in reader.run("holdfast policy show"), "lost settings")
 
 
 def a_lost_key_is_not_replaced(reader: Reader) -> None:

@@ -6,9 +6,12 @@
   DNS         a block with lines such as "example.com.  MX 10 mail.example.com."
   a promise   rows of a table with the head "| Client | Recipient | Result |": a client's address, a recipient, and
               "goes to `host`", "refused: `550 5.7.1`" or "recorded, never attempted"
+
+Where a reader must enter a future day, a page has YYYY-MM-DD, because any real date would pass.
 """
 
 import dataclasses
+import datetime
 import pathlib
 import re
 
@@ -45,6 +48,11 @@ class Guide:
     promises: list[Promise]
 
 
+def text_of(path: pathlib.Path) -> str:
+    """The page, with a day a few months ahead for each YYYY-MM-DD."""
+    return path.read_text().replace("YYYY-MM-DD", str(datetime.date.today() + datetime.timedelta(days=100)))
+
+
 def read_promise(line: str) -> Promise:
     found = ROW.match(line)
     if not found:
@@ -73,7 +81,7 @@ def read_promises(text: str) -> list[Promise]:
 
 def blocks(path: pathlib.Path) -> list[str]:
     """All of them, for a test that knows which it wants."""
-    return ANY_BLOCK.findall(path.read_text())
+    return ANY_BLOCK.findall(text_of(path))
 
 
 def block(path: pathlib.Path, words: str) -> str:
@@ -92,7 +100,7 @@ def undocumented(arguments: tuple[str, ...], folder: pathlib.Path, pages: tuple[
 
 
 def read(path: pathlib.Path) -> Guide:
-    text = path.read_text()
+    text = text_of(path)
     guide = Guide(path.stem, {}, [], {}, read_promises(text))
     for before, block in BLOCK.findall(text):
         label = LABEL.search(before)
