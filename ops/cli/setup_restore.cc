@@ -60,7 +60,10 @@ bool SetupRestore::IsOwnPolicy(const std::string& actor, const std::string& comm
 }
 
 bool SetupRestore::IsLeft(const admin::Backup& stored) const {
-  for (int i = 1; i < stored.policies_size(); ++i) {
+  // Tables are restored after the policy, so an interrupted run may have left them out.
+  const bool has_rows =
+      std::ranges::any_of(backup_.tables(), [](const auto& table) { return table.rows() > 0; });
+  for (int i = has_rows ? 1 : 0; i < stored.policies_size(); ++i) {
     const admin::BackupPolicy& one = stored.policies(i);
     if (IsOwnPolicy(one.actor(), one.comment(), one.applied_us() / 1'000'000)) return false;
   }
