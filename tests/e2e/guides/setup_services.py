@@ -128,7 +128,7 @@ class Machine:
             (self.node.directory / ".muttrc").write_text(
                 f'set smtp_url="{scheme}://shop@{NAME}:{port}" smtp_pass="a long password" from="a@example.com"\n'
                 f'set ssl_ca_certificates_file="{self.certificate}"\n')
-            tools.run_client(["mutt", "-s", "x", "mutt@example.org"], b"x\n",
+            tools.run_client(["env", *tools.CLOCK, "mutt", "-s", "x", "mutt@example.org"], b"x\n",
                              {"HOME": str(self.node.directory), "PATH": "/usr/bin:/bin"})
         wait_until(lambda: sum(b"with ESMTPSA" in one.content for one in self.sink.records()) == 2, SECONDS,
                    "two authenticated messages")
