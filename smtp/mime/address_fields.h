@@ -48,16 +48,13 @@ constexpr uint32_t FieldBit(const AddressField& field) { return 1U << (&field - 
 // In any letter case; null for other fields.
 const AddressField* FindAddressField(std::string_view name);
 
-// Gives a bare name the domain, unless that is empty or the name is no plausible account. Returns
-// whether the address has a domain now.
-bool QualifyAddress(std::string_view domain, ListedAddress* listed);
-
 // The value from which `list` was read, with the addresses that `list` has now. A well-formed value
 // keeps its other bytes. Any other is written anew from the addresses that have a domain.
 std::string WriteAddressList(std::string_view value, const AddressList& list);
 
 // The field's value with the domain after each bare name, such as cron's "root (Cron Daemon)".
-// nullopt: it is no address field, has no such name, or cannot be read completely.
+// nullopt: it is no address field, has no such name, cannot be read completely, or has a word that
+// may be something else (smtp/mime/bare_names.h).
 std::optional<std::string> QualifiedValue(const HeaderField& field, std::string_view domain);
 
 // The names, in lower case, that a DKIM-Signature or ARC-Message-Signature covers. Empty for other
