@@ -80,7 +80,8 @@ class Reader:
     def edit(self, words: str, added: str, typed: str = "") -> str:
         """Follows a block that opens an editor, and there replaces any route with the block that has `added`."""
         editor = self.clone / "editor"
-        editor.write_text(f"#!/bin/sh\nrest=$(sed /^routes/d $1)\ncat >$1 <<END\n{guide.block(PAGE, added)}$rest\nEND\n")
+        lines = guide.block(PAGE, added)
+        editor.write_text(f"#!/bin/sh\nrest=$(sed /^routes/d $1)\ncat >$1 <<END\n{lines}$rest\nEND\n")
         editor.chmod(0o755)
         return self.run(f"export EDITOR={editor}\n{guide.block(PAGE, words)}", typed)
 
