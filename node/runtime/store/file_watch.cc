@@ -15,8 +15,9 @@ namespace holdfast::node {
 namespace {
 
 // Not `diverged`, which a runbook has the operator delete on running nodes.
-constexpr const char* kWatchedSmallFiles[] = {"forming", "store/forming",  "store/in-sync",
-                                              "member",  "peer_addresses", "peer_ips"};
+constexpr const char* kWatchedSmallFiles[] = {"forming",        "store/forming",  "store/in-sync",
+                                              "member",         "peer_addresses", "peer_ips",
+                                              "recovered_from", "superseded"};
 constexpr off_t kWatchedFileBytesMax = 1 << 20;
 // Longer than the interval of a nightly job, so that the problem does not end between its runs.
 constexpr absl::Duration kLossReportedFor = absl::Hours(25);
