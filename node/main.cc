@@ -138,6 +138,21 @@ std::string AddSavedSettings(const std::string& config_file, bool check, std::st
          (text == own ? "" : " (with the cluster's services)");
 }
 
+// Prints the problems of the node file. A node that was to run also tells its peers.
+auto ReadAndReport(const std::string& text, const std::string& name, bool check, bool runs) {
+  namespace node = holdfast::node;
+  auto config = node::ReadNodeConfig(text, {.to_run = !check,
+                                            .memory_limit_bytes = node::ReadMemoryLimit(),
+                                            .waits_for_storage = runs && node::WaitsForRepair()});
+  std::fputs(config.ProblemText(name).c_str(), stderr);
+  if (check) std::fputs(node::ProblemLines(config.warnings, name).c_str(), stderr);
+  if (!config.ok() && runs) {
+    node::ReportFailedStart(config.settings, node::kProgramLevels,
+                            config.problems.front().ToString(name));
+  }
+  return config;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -179,16 +194,7 @@ int main(int argc, char** argv) {
     if (trial) return RunTrial(*trial, config_file);
   }
   const std::string name = AddSavedSettings(config_file, check, file.text);
-  const auto config = holdfast::node::ReadNodeConfig(
-      file.text, {.to_run = !check,
-                  .memory_limit_bytes = holdfast::node::ReadMemoryLimit(),
-                  .waits_for_storage = runs && holdfast::node::WaitsForRepair()});
-  std::fputs(config.ProblemText(name).c_str(), stderr);
-  if (check) std::fputs(holdfast::node::ProblemLines(config.warnings, name).c_str(), stderr);
-  if (!config.ok() && runs) {
-    holdfast::node::ReportFailedStart(config.settings, holdfast::node::kProgramLevels,
-                                      config.problems.front().ToString(name));
-  }
+  const auto config = ReadAndReport(file.text, name, check, runs);
   if (!config.ok()) return RefuseConfiguration(*salvage);
   if (check) {
     std::printf("%s: ok\n", name.c_str());
