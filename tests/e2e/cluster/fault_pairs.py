@@ -191,7 +191,8 @@ def follow_advice(site, nodes, missing):
         node.cli("queue", "release", "--all")
     if remedies and not (missing := drain(site, missing)):
         return "the remedy of old_store"
-    named = re.search(r"runbooks/((lost-majority|divergent-replicas|two-clusters|damaged-body|salvage)\.md)", advice(nodes))
+    named = re.search(r"runbooks/((lost-majority|divergent-replicas|two-clusters|damaged-body|salvage)\.md)",
+                      advice(nodes))
     import_missing(site, missing, salvage(site, nodes))
     expect(named, f"no node said that these messages need a salvage: {' '.join(sorted(missing))}")
     return named[1]
