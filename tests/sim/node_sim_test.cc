@@ -91,6 +91,15 @@ TEST(NodeSimTest, KeepsWorkingDuringPartialFailures) {
   }
 }
 
+TEST(NodeSimTest, PolicyReachesTwoSitesOfTwoNodes) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  options.nodes = 5;
+  options.partial = PartialKind::kPolicyBehindLink;
+  for (options.seed = 1; options.seed <= 4; ++options.seed)
+    EXPECT_EQ(RunNodeSim(options).error, "") << "seed " << options.seed;
+}
+
 TEST(NodeSimTest, TablesStayWholeAndEqualUnderFaults) {
   SetLogLevel(LogLevel::kError);
   NodeSimOptions options;

@@ -50,7 +50,7 @@ uint64_t PartialFailure::ChangePolicy(HostNode& node) {
 }
 
 void PartialFailure::ChangePolicyBehindLink() {
-  // With three nodes, it is the only one that reaches both sites.
+  // It may be the only node that reaches both sites.
   node::NodeHealth& third = MailOf(NodeAfterVictim(2)).state().health;
   third.SetStoreOnly(!rng_.OneIn(4));
   parts_.shared.trace.Note("store-only", {NodeAfterVictim(2).id().value(), third.store_only()});
@@ -62,6 +62,15 @@ void PartialFailure::ChangePolicyBehindLink() {
     RunFor(absl::Seconds(2));
   }
   CutLinkToControlLeader(NodeAfterVictim(1));
+  if (parts_.nodes.size() == 5 && !rng_.OneIn(3)) {  // Two nodes at each site.
+    parts_.shared.trace.Note("cuts the sites apart", {});
+    for (const size_t here : {0, 3}) {
+      for (const size_t there : {1, 4}) {
+        parts_.network.Cut(NodeAfterVictim(here).id(), NodeAfterVictim(there).id());
+        parts_.network.Cut(NodeAfterVictim(there).id(), NodeAfterVictim(here).id());
+      }
+    }
+  }
   const absl::Duration cut = now();
   RunFor(absl::Seconds(8) * rng_.Unit());
   const absl::Duration asked = now();

@@ -187,7 +187,12 @@ absl::Status ExplainService::Recipient(const AdminCall& call, const admin::Expla
   const bool suppressed =
       std::any_of(response->lines().begin(), response->lines().end(),
                   [](const auto& line) { return line.topic() == "suppressed"; });
-  response->set_free(wait.text.empty() && !suppressed);
+  const absl::Status accepts = parts_.health.MayAccept();
+  const bool is_fenced =
+      !accepts.ok() && !parts_.health.MayDeliver() && !parts_.health.store_only();
+  if (is_fenced)
+    AddLine("node", format("this node starts no attempt: {}", Message(accepts)), "", response);
+  response->set_free(wait.text.empty() && !suppressed && !is_fenced);
   if (response->free()) AddLine("now", "mail would be attempted at once", "", response);
   return absl::OkStatus();
 }

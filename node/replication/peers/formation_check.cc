@@ -54,7 +54,14 @@ Formation CompareFormations(const peer_call::Hello& said, const peer_call::Hello
 
 absl::Status CheckSameFormation(NodeId peer, const peer_call::Hello& said,
                                 const peer_call::Hello& own) {
-  if (CompareFormations(said, own) == Formation::kSame) return absl::OkStatus();
+  const Formation formation = CompareFormations(said, own);
+  if (formation == Formation::kSame) return absl::OkStatus();
+  if (formation == Formation::kSuccessor) {
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "the cluster was recovered on node {} without this node. Keep both data "
+                      "directories, and follow docs/runbooks/lost-majority.md",
+                      peer.value());
+  }
   return MakeStatus(absl::StatusCode::kFailedPrecondition,
                     "node {} belongs to incarnation {} of this cluster ({}), this node to {} ({}): "
                     "the cluster was formed twice, or recovered. Check the mounts, and keep both "

@@ -73,7 +73,10 @@ void ClusterDuties::Tick() {
   }
   ChangeMembers(groups);
   if (parts_.health.store_only()) return HandOverLed(groups);
-  if (!FailOver(groups, faults, now)) Place(groups, now);
+  std::vector<raft::GroupStatus> movable = groups;
+  if (PlaceControlGroup(groups, now))
+    std::erase_if(movable, [](const auto& one) { return one.group == kControlGroup; });
+  if (!FailOver(movable, faults, now)) Place(std::move(movable), now);
 }
 
 bool ClusterDuties::TrustsLeader(const raft::GroupStatus& group) const {
@@ -167,11 +170,8 @@ bool ClusterDuties::FailOver(const std::vector<raft::GroupStatus>& groups,
   }
   const std::vector<FailoverMove> moves = failover.Next(
       groups, faults,
-      [&](const raft::GroupStatus& group, bool fit_only, const std::set<NodeId>& among) {
-        const NodeId best = BestFollower(group, fit_only, among);
-        // Every node needs the control group's log, and its leader needs to deliver nothing.
-        const bool must_move = group.group == kControlGroup && !faults.unreachable.empty();
-        return best == NodeId{} && must_move ? FullyConnectedFollower(group) : best;
+      [this](const raft::GroupStatus& group, bool fit_only, const std::set<NodeId>& among) {
+        return BestFollower(group, fit_only, among);
       },
       now);
   {
@@ -445,9 +445,9 @@ bool ClusterDuties::IsStoreOnly(NodeId node) const {
 
 bool ClusterDuties::Refuses(NodeId node) const {
   const std::optional<HeardBeat> heard = HeardLately(node);
-  return heard &&
-         (heard->beat.draining() || heard->beat.fitness().clock_off() || heard->beat.store_only() ||
-          heard->beat.fitness().cannot_replicate() || heard->beat.fitness().refuses_bodies());
+  return heard && (heard->beat.draining() || heard->beat.fitness().clock_off() ||
+                   heard->beat.store_only() || heard->beat.fitness().cannot_replicate() ||
+                   heard->beat.fitness().refuses_bodies() || heard->beat.fitness().not_current());
 }
 
 bool ClusterDuties::MayTake(NodeId node) const {
@@ -537,7 +537,8 @@ void ClusterDuties::HandOverLed(const std::vector<raft::GroupStatus>& groups) {
     if (group.role != raft::Role::kLeader || group.handing_over) continue;
     const bool leaves = draining() || clock_off_ || parts_.health.store_only();
     if (group.group == kControlGroup && !draining() && !clock_off_ && BridgesBrokenLink()) continue;
-    const NodeId target = BestFollower(group, /*willing_only=*/!leaves);
+    // Any node that may deliver is better than an outdated one.
+    const NodeId target = BestFollower(group, /*willing_only=*/!leaves && !parts_.policy.known());
     if (target == NodeId{}) continue;
     HandOver(group.group, target,
              draining()   ? "this node is draining"

@@ -130,6 +130,9 @@ class ClusterDuties {
   void FollowDetours(const std::set<NodeId>& unreachable, absl::Duration now);
   // A link between two other nodes is broken, and this node reaches both.
   bool BridgesBrokenLink() const;
+  // Every node needs the control group's log, so a leader with a broken link hands that group to a
+  // node without one. True: it has, or this is such a node, so nothing else may move the group.
+  bool PlaceControlGroup(const std::vector<raft::GroupStatus>& groups, absl::Duration now);
   // A follower that reaches all nodes, even if it is store-only or overloaded; 0: there is none.
   NodeId FullyConnectedFollower(const raft::GroupStatus& group) const;
   // Asks the leaders of PartialFailover::NoteDeparted()'s groups to retry, by the next heartbeat.

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
 #include "node/runtime/cluster/cluster_duties.h"
 
 namespace holdfast::node {
@@ -44,6 +45,29 @@ bool ClusterDuties::BridgesBrokenLink() const {
   return !IsReportedUnreachable(options_.self) &&
          std::ranges::any_of(parts_.peers.peers(),
                              [this](NodeId peer) { return IsReportedUnreachable(peer); });
+}
+
+bool ClusterDuties::PlaceControlGroup(const std::vector<raft::GroupStatus>& groups,
+                                      absl::Duration now) {
+  const auto control = std::ranges::find(groups, kControlGroup, &raft::GroupStatus::group);
+  if (control == groups.end() || !control->leading || control->handing_over) return false;
+  if (BridgesBrokenLink()) return true;
+  std::set<NodeId> unreachable;
+  {
+    MutexLock lock(mutex_);
+    unreachable = unreachable_;
+  }
+  for (const auto& [node, member] : control->members) {
+    // Raft must agree: status heartbeats alone may be late behind large mail.
+    if (member.active || !unreachable.contains(node)) continue;
+    const NodeId target = FullyConnectedFollower(*control);
+    if (target == NodeId{}) return false;
+    HandOver(kControlGroup, target, format("the link with node {} is broken", node.value()));
+    MutexLock lock(mutex_);
+    placement_.OnMoved(kControlGroup, now);
+    return true;
+  }
+  return false;
 }
 
 NodeId ClusterDuties::FullyConnectedFollower(const raft::GroupStatus& group) const {

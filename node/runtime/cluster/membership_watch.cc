@@ -110,7 +110,7 @@ void MembershipWatch::ReportSplit(const std::set<NodeId>& met) {
   // The old side reports it for as long as it is fenced.
   const bool is_old_side = facts_.recovered_member != NodeId{};
   const std::set<NodeId> split = is_old_side ? std::set{facts_.recovered_member} : met;
-  if (std::exchange(split_, split) == split) return;
+  if (split.empty() && reported_split_.empty()) return;
   std::vector<uint64_t> ids;
   ids.reserve(split.size());
   for (const NodeId node : split) ids.push_back(node.value());
@@ -122,6 +122,7 @@ void MembershipWatch::ReportSplit(const std::set<NodeId>& met) {
     text = format("{} {} running on the other side of a recovery", nodes,
                   ids.size() > 1 ? "are" : "is");
   }
+  if (std::exchange(reported_split_, text) == text) return;
   if (!text.empty()) {
     text = format(
         "the cluster is split: {}. Each side may have mail that the other lacks; `holdfastd "

@@ -12,6 +12,7 @@
 #include <functional>
 #include <optional>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "base/clock.h"
@@ -63,7 +64,7 @@ class MembershipWatch {
   absl::Time checked_wall_time_;
   std::optional<absl::Duration> current_since_;
   bool has_logged_lapse_ = false;
-  std::set<NodeId> split_;  // Already reported.
+  std::string reported_split_;
   mutable Mutex mutex_;
   Exclusion exclusion_ ABSL_GUARDED_BY(mutex_);
 };

@@ -115,6 +115,7 @@ def expect_fenced(node):
     node.wait_admin_service()
     expect_equal(relay_reply(node), 451, "the reply of an old node")
     expect("holdfastd salvage" in statements.wait_for(node, "cluster_split")["text"], "the problem names salvage")
+    expect("starts no attempt" in node.cli("explain", "user@far.test", check=False).stdout, "explain names the cause")
 
 
 def start_old_nodes(world):

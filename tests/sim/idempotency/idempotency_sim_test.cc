@@ -158,7 +158,7 @@ class KeyNode final : public NodeInside, private smtp::AdmissionPolicy, public n
 
   raft::StateMachine& Machine(GroupId group) override { return machines_.at(group.value()); }
   void Begin() override {
-    node::ServeGroups(groups_, guard_, gate_);
+    node::ServeGroups(groups_, guard_, beats(), gate_);
     gate_.Open(node_.host());
   }
   void Tick() override {
