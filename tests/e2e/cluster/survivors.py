@@ -60,6 +60,8 @@ def main():
     counter = cases.from_arguments(__doc__)
     with cluster_world.started(counter, make=Level3Cluster, timers=TIMERS, retry_waits=("4s",),
                                in_doubt_wait="2s") as world:
+        # Nodes are ready before every group has held its first election, which takes as long as any other.
+        cases.wait_until(lambda: all(world.cluster.all_led(node) for node in world.cluster.nodes), 60, "first leaders")
         # Each leads something, whatever else has gone home by now.
         for number in (1, 2, 3):
             world.cluster.transfer(number, number)
