@@ -90,7 +90,7 @@ def apply(site, plan):
     for begin in plan.begins:
         say(f"begins on nodes {list(begin.nodes)}: {faults[begin.kind][begin.nodes[0]].text()}")
         destroyed |= begin_together(site, list(faults[begin.kind].values()), impaired)
-        impaired += map(site.node, begin.nodes)
+        impaired += site.nodes if begin.kind == "recover" else map(site.node, begin.nodes)
         site.offer_for(begin.pause_seconds)
     for end in plan.ends:
         say(f"ends on node {end.node}: {end.kind}")
