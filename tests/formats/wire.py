@@ -77,6 +77,12 @@ READ_PAST = {
     "holdfast.peer_call.Answer: field 300": "the answer, to those who asked",
     "holdfast.peer_call.Request: field 310": "delivery rates: an older node refuses it, and no end is estimated",
     "holdfast.peer_call.Answer: field 310": "the answer, to those who asked",
+    "holdfast.peer_call.Fitness: field 40": "an outdated policy: an older node follows `recovering`",
+    "holdfast.peer_call.Fitness: field 41": "a recovered member: an older node hears of its removal from that member",
+    "holdfast.peer_call.Beat: field 270": "leaders behind a broken link: an older node uses only those that it reaches",
+    "holdfast.peer_call.Beat: field 700": "the certificate on disk: an older node does not check it",
+    "holdfast.peer_call.Hello: field 70": "a removal: an older node reads the text of the refusal",
+    "holdfast.peer_call.StoreOrigin: field 4": "earlier incarnations: the same",
     **{f"holdfast.peer_call.Probe: field {number}": "how far a probe got: an older node reads `reached`"
        for number in range(5, 11)},
 }
