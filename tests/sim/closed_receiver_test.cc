@@ -22,7 +22,7 @@ class ClosedReceiverTest : public testing::Test, protected DefaultCluster, prote
   using Stage = RemoteStep::Stage;
   using Times = std::vector<absl::Duration>;
 
-  ClosedReceiverTest() : DefaultCluster(/*seed=*/1, /*trace=*/false) {
+  ClosedReceiverTest() : DefaultCluster(/*seed=*/3, /*trace=*/false) {
     SetLogLevel(LogLevel::kError);
     remotes_.Add({});
     remotes_.Add({});
