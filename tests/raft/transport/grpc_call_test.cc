@@ -477,7 +477,7 @@ TEST_F(GrpcCallTest, RefusedHelloCarriesItsDetailToTheCaller) {
   EXPECT_EQ(outcome->code(), StatusCode::kUnavailable);
   const absl::Status error = outcome->result().status();
   EXPECT_EQ(CallErrorDetailOf(error), "typed values");
-  EXPECT_TRUE(Message(error).ends_with("refused: removed")) << error;
+  EXPECT_TRUE(std::string(error.message()).ends_with("refused: removed")) << error;
   server_->Stop();
 }
 
