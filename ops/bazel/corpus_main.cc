@@ -2,6 +2,7 @@
 // stays fixed, in every build and within a second. FOLDER is the only argument.
 #include <cstdint>
 #include <cstdio>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -14,8 +15,10 @@ int main(int argc, char** argv) {
     std::fprintf(stderr, "usage: %s FOLDER\n", argv[0]);
     return 2;
   }
+  const char* const only = std::getenv("HOLDFAST_ONLY");  // From `ops/dev test --only`.
   int inputs = 0;
   for (const auto& entry : std::filesystem::directory_iterator(argv[1])) {
+    if (only != nullptr && entry.path().string().find(only) == std::string::npos) continue;
     std::ifstream file(entry.path(), std::ios::binary);
     const std::string input{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
     // The last one named is the one that failed.
@@ -23,6 +26,7 @@ int main(int argc, char** argv) {
     LLVMFuzzerTestOneInput(reinterpret_cast<const uint8_t*>(input.data()), input.size());
     ++inputs;
   }
+  if (only != nullptr && inputs == 0) return 0;
   std::printf("%d inputs\n%d passed, %d failed\n", inputs, inputs > 0 ? 1 : 0, inputs > 0 ? 0 : 1);
   return inputs > 0 ? 0 : 1;
 }

@@ -11,6 +11,7 @@ All macros take `optimize` (optimization.bzl). Its default is 0 for tests and th
 load("@package_versions//:system.bzl", "DEBIAN_12")
 load("//ops/bazel/precompiled:rules.bzl", "precompiled_copts", "precompiled_deps")
 load(":optimization.bzl", "optimized_objects")
+load(":tiers.bzl", "holdfast_script_test", "tier_tags")
 
 _WARNINGS = [
     "-Wall",
@@ -108,9 +109,14 @@ def holdfast_cc_package(name, exclude = [], private = [], generated = [], **kwar
 def holdfast_cc_binary(name, srcs, **kwargs):
     _cc_target(native.cc_binary, name, srcs, **kwargs)
 
-def holdfast_cc_test(name, srcs, deps = [], size = "small", **kwargs):
-    """A GoogleTest binary of the files that it names. It has GoogleTest's main unless a source defines one."""
-    _cc_target(native.cc_test, name, srcs, size = size, deps = deps + [_GTEST_MAIN], **kwargs)
+def holdfast_cc_test(name, srcs, deps = [], size = "small", tier = "ci", tags = [], **kwargs):
+    """A GoogleTest binary of the files that it names. It has GoogleTest's main unless a source defines one.
+
+    CI runs it under AddressSanitizer, or with the tag `noasan` in the default build. The tier `quick` compiles it for
+    both, which takes too long for most directories.
+    """
+    tags = tags + tier_tags(name, tier)
+    _cc_target(native.cc_test, name, srcs, size = size, tags = tags, deps = deps + [_GTEST_MAIN], **kwargs)
 
 def holdfast_cc_package_test(name, exclude = [], size = "medium", **kwargs):
     """The test binary of a directory: all its *_test.cc except those of `exclude`."""
@@ -131,8 +137,9 @@ def holdfast_cc_fuzzer(name, corpus, deps = [], **kwargs):
         deps = deps,
         **kwargs
     )
-    native.sh_test(
+    holdfast_script_test(
         name = name + "_run",
+        tier = "soak",
         size = "medium",
         srcs = ["//ops/bazel:run_fuzzer.sh"],
         args = ["$(location :" + name + ")", native.package_name() + "/corpus/" + name],
@@ -145,6 +152,7 @@ def holdfast_cc_fuzzer(name, corpus, deps = [], **kwargs):
         size = "small",
         args = [native.package_name() + "/corpus/" + name],
         data = corpus,
+        tags = tier_tags(name, "ci"),
         deps = deps + ["//ops/bazel:corpus_main"],
         **kwargs
     )

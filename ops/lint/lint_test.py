@@ -10,6 +10,7 @@ import cases
 import clang_tidy
 import linters
 import local_names
+import test_scripts
 from build_files import add_dep, short_label
 from cases import expect_equal
 from error_texts import check_error_texts
@@ -236,8 +237,18 @@ def only_hints_for_the_cli_name_commands() -> None:
     expect_equal(found, [2, 3], "lines")
 
 
+def every_script_has_a_tier_and_only() -> None:
+    script = 'cases.from_arguments(__doc__)\nif __name__ == "__main__":'
+    sources = {"tests/e2e/a/declared.py": f"Tier.ALL\n{script}", "tests/e2e/a/soaked.py": script,
+               "tests/e2e/a/forgotten.py": script, "tests/e2e/a/helper.py": "Tier.SOAK",
+               "tests/e2e/a/private.py": 'cases.Cases(sys.argv[1])\nif __name__ == "__main__":'}
+    found = test_scripts.findings(sources, {"tests/e2e/a/declared.py", "tests/e2e/a/private.py"}, "a/soaked.py")
+    expect_equal([pathlib.PurePath(line.partition(":")[0]).stem for line in found], ["forgotten", "helper", "private"],
+                 "scripts with findings")
+
+
 def main() -> int:
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     for function in (wrapped_signatures_are_measured, the_list_of_long_functions_only_shrinks, old_files_may_move,
                      entries_must_mean_one_file, rooms_stand_on_those_before_them,
                      clang_tidy_sees_faults_in_young_files,
@@ -247,7 +258,8 @@ def main() -> int:
                      a_source_is_read_again_when_a_header_below_it_changes, flake8_and_mypy_see_faults,
                      file_local_names_are_unique_in_a_unit, a_file_local_function_may_not_hide_a_shared_one,
                      missing_dependencies_are_written_in_order, labels_are_short,
-                     tests_import_only_libraries, only_hints_for_the_cli_name_commands):
+                     tests_import_only_libraries, only_hints_for_the_cli_name_commands,
+                     every_script_has_a_tier_and_only):
         counter.run(function.__name__.replace("_", " "), function)
     return counter.finish()
 

@@ -396,7 +396,7 @@ def runbooks_are_there() -> str:
 
 
 def metrics_exist() -> str:
-    """Those of the rules and of the board are in the list, which tests/e2e/cluster/alerts.py compares with nodes."""
+    """Those of the rules and of the board are in the list, which tests/e2e/admin/alerts.py compares with nodes."""
     known = (ROOT / "docs/metrics.md").read_text()
     used = set()
     for name in ("alerts.yml", "grafana.json"):
@@ -463,7 +463,7 @@ def each_alert_has_a_case() -> None:
 
 
 def main() -> int:
-    counter = cases.Cases(sys.argv[1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     counter.run("the rules are valid", lambda: promtool("check", "rules", str(RULES)).split(":")[-1].strip())
     counter.run("each alert has a case", each_alert_has_a_case)
     counter.run("each alert leads to its runbook", runbooks_are_there)

@@ -187,7 +187,7 @@ def each_field_of_our_files_is_explained() -> None:
 
 
 def main() -> int:
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     for function in (help_becomes_values, labels_are_read_in_each_form, what_explains_nothing_is_an_error,
                      a_page_has_each_verb_once_and_examples_as_they_stand, bash_offers_verbs_options_and_their_values,
                      the_plain_layout_is_read,

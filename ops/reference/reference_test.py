@@ -94,7 +94,7 @@ def events_and_descriptions_must_match() -> None:
 
 
 def main() -> int:
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     for path in reference.PAGES:
         counter.run(f"{path} is up to date", page_is_current, path)
     for function in (links_within_pages_have_one_target, text_renders_as_written,

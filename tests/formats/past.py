@@ -5,7 +5,6 @@ The nodes run at the time at which the sample's died, so that nothing has expire
   ops/dev run tests/formats/past.py [--only NAME]
 """
 
-import argparse
 import asyncio
 import collections
 import contextlib
@@ -205,25 +204,26 @@ def cases_for(old):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only", help="part of a sample's name, such as 0.2.0-3")
-    only = parser.parse_args().only or ""
+    counter = cases.from_arguments(__doc__)
     sample.enter_network()
-    counter = cases.Cases()
-    for name in cases.of_this_shard([f"{release}-{nodes}" for release in released.RELEASES for nodes in sample.SIZES]):
-        if only not in name:
+    stores = [f"{release}-{nodes}" for release in released.RELEASES for nodes in sample.SIZES]
+    separate = [(f"{name}-{suffix}", module) for suffix, level, module in separate_samples.ALL
+                for name, release in released.RELEASES.items() if release.level >= level]
+    # If --only names samples, the others need not be opened.
+    names = [*stores, *dict(separate)]
+    wanted = [name for name in names if counter.only.partition(":")[0] in name] or names
+    for name in cases.of_this_shard(stores):
+        if name not in wanted:
             continue
-        with opened(name) as world:
+        with opened(name) as world, counter.story():
             for case in cases_for(world.old):
                 counter.run(f"{name}: {case.__name__.replace('_', ' ')}", case, world)
             if counter.failed:
                 print(world.cluster.nodes[0].log_tail(), flush=True)
-    separate = [(f"{name}-{suffix}", module) for suffix, level, module in separate_samples.ALL
-                for name, release in released.RELEASES.items() if release.level >= level]
     for name, module in cases.of_this_shard(separate):
-        if only not in name:
+        if name not in wanted:
             continue
-        with module.opened(name, LATER_SECONDS) as world:
+        with module.opened(name, LATER_SECONDS) as world, counter.story():
             for case in module.CASES:
                 counter.run(f"{name}: {case.__name__.replace('_', ' ')}", case, world)
     return counter.finish()

@@ -107,7 +107,7 @@ def expect_caught(defines, future, assertions=""):
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     with concurrent.futures.ThreadPoolExecutor(max_workers=2) as pool:
         clean = [(defines, pool.submit(search, defines)) for defines in CLEAN]
         holds = [(name, (name, *rest)) for name, rest in MUST_HOLD]

@@ -1,6 +1,6 @@
 // outcomes.txt records what follows from each kind of failure, with the real holders of evidence.
 // classes.txt records what each classifier says about it.
-// `bazel run //tests/outcomes:outcome_table_test` rewrites both.
+// `bazel run //tests/outcomes:outbound_test` rewrites both.
 #include <gtest/gtest.h>
 
 #include <cstdlib>

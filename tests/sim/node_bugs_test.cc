@@ -80,5 +80,33 @@ INSTANTIATE_TEST_SUITE_P(
                 PartialKind::kClockJump}),
     [](const testing::TestParamInfo<NodeBug>& bug) { return std::string(bug.param.name); });
 
+TEST(NodeSimTest, FindsAHalfLoadedList) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  options.tables = NodeSimOptions::Tables::kLoseRows;
+  EXPECT_NE(RunNodeSim(options).error.find("not a whole committed load"), std::string::npos);
+}
+
+TEST(NodeSimTest, FindsMailboxesThatAreLostWithoutAnOutage) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  options.tables = NodeSimOptions::Tables::kHostWithoutOutage;
+  options.seconds = 60;
+  // In some seeds the cluster pauses the primary in time.
+  std::string error;
+  for (options.seed = 1; options.seed <= 10 && error.empty(); ++options.seed) {
+    error = RunNodeSim(options).error;
+  }
+  EXPECT_NE(error.find("exists, but"), std::string::npos) << error;
+}
+
+TEST(NodeSimTest, FindsMailToASuppressedRecipient) {
+  SetLogLevel(LogLevel::kError);
+  NodeSimOptions options;
+  options.suppression = NodeSimOptions::Suppression::kWrongStream;
+  options.seconds = 60;
+  EXPECT_NE(RunNodeSim(options).error.find("despite its row"), std::string::npos);
+}
+
 }  // namespace
 }  // namespace holdfast::raft_test

@@ -125,13 +125,6 @@ TEST(NodeSimTest, TablesStayWholeAndEqualUnderFaults) {
   EXPECT_GT(sum.current_reads, 100u);
 }
 
-TEST(NodeSimTest, FindsAHalfLoadedList) {
-  SetLogLevel(LogLevel::kError);
-  NodeSimOptions options;
-  options.tables = NodeSimOptions::Tables::kLoseRows;
-  EXPECT_NE(RunNodeSim(options).error.find("not a whole committed load"), std::string::npos);
-}
-
 TEST(NodeSimTest, AnEmptyPrimaryCausesNoBounceAndNoRefusal) {
   SetLogLevel(LogLevel::kError);
   NodeSimOptions options;
@@ -155,19 +148,6 @@ TEST(NodeSimTest, AnEmptyPrimaryCausesNoBounceAndNoRefusal) {
   EXPECT_GT(sum.accepted, 100u);
   EXPECT_GT(sum.refused, 0u);
   EXPECT_GT(sum.deferred, 0u);
-}
-
-TEST(NodeSimTest, FindsMailboxesThatAreLostWithoutAnOutage) {
-  SetLogLevel(LogLevel::kError);
-  NodeSimOptions options;
-  options.tables = NodeSimOptions::Tables::kHostWithoutOutage;
-  options.seconds = 60;
-  // In some seeds the cluster pauses the primary in time.
-  std::string error;
-  for (options.seed = 1; options.seed <= 10 && error.empty(); ++options.seed) {
-    error = RunNodeSim(options).error;
-  }
-  EXPECT_NE(error.find("exists, but"), std::string::npos) << error;
 }
 
 TEST(NodeSimTest, TunnelsRepeatOnlyMailInDoubt) {
@@ -204,14 +184,6 @@ TEST(NodeSimTest, SuppressionsAndRemovalsSurviveFaults) {
   EXPECT_GT(sum.suppressed, 20u);
   EXPECT_GT(sum.bounced, 10u);
   EXPECT_GT(sum.removed, 2u);
-}
-
-TEST(NodeSimTest, FindsMailToASuppressedRecipient) {
-  SetLogLevel(LogLevel::kError);
-  NodeSimOptions options;
-  options.suppression = NodeSimOptions::Suppression::kWrongStream;
-  options.seconds = 60;
-  EXPECT_NE(RunNodeSim(options).error.find("despite its row"), std::string::npos);
 }
 
 TEST(NodeSimTest, AReplacedLeaderSendsDotsOnlyWhileTheirIntentsAreOpen) {

@@ -5,7 +5,7 @@
 namespace holdfast::node {
 namespace {
 
-// Responses that Pebble does not give; tests/e2e/cluster/acme.py has the rest.
+// Responses that Pebble does not give; tests/e2e/security/acme.py has the rest.
 class AcmeClientTest : public ::testing::Test {
  protected:
   using Kind = AcmeStep::Kind;

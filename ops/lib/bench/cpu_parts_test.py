@@ -60,7 +60,7 @@ def an_entry_counts_once_on_however_many_nodes():
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     for function in (samples_fall_into_their_parts, a_threads_time_is_shared_out, what_no_line_knows_is_named,
                      system_calls_are_read, metrics_of_all_nodes_are_added_up,
                      an_entry_counts_once_on_however_many_nodes):

@@ -26,7 +26,7 @@ def only_what_ends_later_counts() -> None:
 
 
 def main() -> int:
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     counter.run("gaps are those of each node, between accepts", gaps_are_those_of_each_node_between_accepts)
     counter.run("only what ends later counts", only_what_ends_later_counts)
     return counter.finish()

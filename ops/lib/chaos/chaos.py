@@ -29,6 +29,7 @@ import time
 
 import account
 import bench_links
+import case_selection
 import cases
 import chaos_evidence
 import chaos_features
@@ -382,6 +383,8 @@ def parse():
     parser.add_argument("--ignore-syncs", action="store_true",
                         help="syncs do nothing before a power loss, so the run must fail")
     parser.add_argument("--proxies", action="store_true", help="no network namespaces, even if there could be some")
+    if kind := os.environ.pop(case_selection.ONLY_VARIABLE, ""):  # From `ops/dev test --only`.
+        sys.argv.append(f"--only={kind}")
     options = parser.parse_args()
     for kind in options.only:
         if kind not in chaos_kinds.KINDS:

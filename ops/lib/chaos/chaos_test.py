@@ -160,7 +160,7 @@ def a_wrong_mailing_is_reported():
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     counter.run("a seed draws the same again", a_seed_draws_the_same_again)
     counter.run("at most a minority is harmed", at_most_a_minority_is_harmed)
     counter.run("what a machine can't do is left out", what_a_machine_cannot_do_is_left_out)

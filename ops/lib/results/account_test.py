@@ -115,7 +115,7 @@ def trace_fields_are_taken_off():
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     for function in (clean_run, lost_is_seen, a_delay_notice_is_no_end, duplicates_are_counted_and_dated,
                      changed_content_is_seen, both_fates_are_seen, one_notice_twice_is_not_two_notices,
                      copies_without_acknowledgement_are_allowed, notices_are_read, settled_waits_for_all,

@@ -5,11 +5,16 @@ cases really ran.
 """
 
 import argparse
+import contextlib
 import os
 import socket
 import sys
+import threading
 import time
 import traceback
+
+import case_selection
+from case_selection import Tier
 
 
 # A busy machine may take long for what is to be done, but something of it is done within this time.
@@ -39,44 +44,74 @@ class Cases:
         self.passed = 0
         self.failed = 0
         self.skipped = 0
-        self._only = only
+        self._is_selected_by_hand = bool(only)
+        self.only = only or os.environ.get(case_selection.ONLY_VARIABLE, "")
+        self._last_tier = Tier.named(os.environ.get(case_selection.LAST_TIER_VARIABLE, "soak"))
+        self._unselected = []
+        self._earlier_steps = None  # In a story: its unselected cases that have not run.
+        self._thread = threading.local()
 
-    def run(self, name, function, *arguments):
-        """Runs one case. True when it passed; None when `only` leaves it out."""
-        if self._only and self._only not in name:
+    def run(self, name, function, *arguments, tier=Tier.QUICK):
+        """Runs one case, which may run further ones. True when it passed; None when it is left out.
+
+        `tier`: a later one than that of its test. Write it as `Tier.ALL`, in the test's script: the runner looks for
+        that text."""
+        if not self.selects(name):
+            if self._earlier_steps is None:
+                return None
+            self._earlier_steps.append((name, function, arguments))
+            return True
+        if not self.includes(name, tier):
             return None
-        start = time.monotonic()
+        while self._earlier_steps:
+            if not self._run(*self._earlier_steps.pop(0)):
+                return self.fail(name, "an earlier step of its story has failed")
+        return self._run(name, function, arguments)
+
+    def _run(self, name, function, arguments):
+        start, was_in_case = time.monotonic(), getattr(self._thread, "in_case", False)
+        self._thread.in_case = True
         try:
             detail = function(*arguments)
         except CaseFailed as error:
             return self.fail(name, str(error))
         except Exception:  # A broken case is a failed case, with its trace.
             return self.fail(name, traceback.format_exc())
+        finally:
+            self._thread.in_case = was_in_case
         self.passed += 1
         text = f" ({detail})" if isinstance(detail, str) else ""
         print(f"ok    {name}{text}  {time.monotonic() - start:.1f} s", flush=True)
         return True
 
-    def run_long(self, name, function, *arguments):
-        """A long one that has its like beside it. CI, which runs scripts by Bazel, leaves it to `ops/dev soak`."""
-        if "TEST_TMPDIR" in os.environ:
-            return self.skip(name, "it is long, and runs only by hand and in `ops/dev soak`")
-        return self.run(name, function, *arguments)
+    def selects(self, name):
+        """Whether `only` selects a case. For a script that does not call run() for it."""
+        is_selected = getattr(self._thread, "in_case", False) or case_selection.selects(self.only, name)
+        if not is_selected:
+            self._unselected.append(name)
+        return is_selected
 
-    def run_if(self, in_gate, name, function, *arguments):
-        """As run(), but CI's extended tier runs the case only if `in_gate`."""
-        return None if self.gate_omits(in_gate, name) else self.run(name, function, *arguments)
+    def includes(self, name, tier):
+        """Whether cases of `tier` run now; `only` selects in all tiers. If they do not, `name` is reported as skipped.
+        For a script that would otherwise set up a cluster for them in vain."""
+        if self.only or tier <= self._last_tier:
+            return True
+        self.skip(name, f"it is in the tier {tier}")
+        return False
 
-    def gate_omits(self, in_gate, name):
-        """Whether CI's extended tier is running and `in_gate` is false. If so, `name` is reported as skipped."""
-        omits = not in_gate and bool(os.environ.get("HOLDFAST_GATE"))
-        if omits:
-            self.skip(name, "`ops/dev test --all` runs it")
-        return omits
+    @contextlib.contextmanager
+    def story(self):
+        """Each case in this block needs those before it. So `only` runs them too, once it has selected a later one.
+        Until then run() returns True for them."""
+        self._earlier_steps = []
+        try:
+            yield
+        finally:
+            self._earlier_steps = None
 
     def skip(self, name, why):
         """Reports a case that does not run here. It counts neither as passed nor as failed."""
-        if not self._only or self._only in name:
+        if self.selects(name):
             self.skipped += 1
             print(f"skip  {name}: {why}", flush=True)
 
@@ -87,6 +122,15 @@ class Cases:
 
     def finish(self):
         """Prints the count; returns the exit code. Reporting neither a case nor a skip is a failure too."""
+        if self.only and not (self.passed or self.failed or self.skipped):
+            if self._is_selected_by_hand:
+                print(case_selection.no_match("case", self.only, self._unselected), file=sys.stderr)
+                return 2
+            # The runner fails if no other test has such a case either, and suggests these names.
+            print(*(f"other {name}" for name in self._unselected), "0 passed, 0 failed", sep="\n", flush=True)
+            return 0
+        if self.failed and self._unselected:
+            print("If a case needs one that --only has left out, put both into Cases.story().")
         print(f"{self.passed} passed, {self.failed} failed", flush=True)
         return 1 if self.failed or not (self.passed or self.skipped) else 0
 
@@ -96,11 +140,17 @@ def of_this_shard(parts):
     return parts[int(os.environ.get("TEST_SHARD_INDEX", 0))::int(os.environ.get("TEST_TOTAL_SHARDS", 1))]
 
 
+def make_parser(about, **settings):
+    """The parser of a script with options of its own. Give its `only` to Cases."""
+    parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter, **settings)
+    parser.add_argument("--only", metavar="TEXT", help="run only the cases whose names contain it")
+    return parser
+
+
 def from_arguments(about):
     """The Cases of a script whose only argument selects cases by a part of their names."""
-    parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("part", nargs="?", help="of a case's name")
-    parser.add_argument("--only", metavar="PART", help="the same")
+    parser = make_parser(about)
+    parser.add_argument("part", nargs="?", metavar="TEXT", help="the same as --only")
     options = parser.parse_args()
     return Cases(options.only or options.part)
 

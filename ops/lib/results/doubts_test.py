@@ -71,7 +71,7 @@ def other_copies_are_not_explained():
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     counter.run("reads fields", reads_fields)
     counter.run("one event explains one copy", one_event_explains_one_copy)
     counter.run("a copy before the doubt is not explained", a_copy_before_the_doubt_is_not_explained)

@@ -12,8 +12,10 @@ import xml.etree.ElementTree as ElementTree
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import case_selection
+from case_selection import Tier
 from test_results import Result, count_target
-from test_tiers import Target
+from test_tiers import Target, tiers_named_in
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 BAZEL = os.environ.get("HOLDFAST_BAZEL", "bazel")
@@ -23,11 +25,50 @@ FLAGS = ("--keep_going", "--curses=no", "--show_result=0", "--run_under=//ops/ba
 NOISE = re.compile(r"INFO: (?!From )|Loading:|Analyzing:|Starting local|\s+currently loading")
 
 
-def list_targets(expression: str = 'tests(//...) except attr(tags, "fuzz", //...)') -> list[Target]:
-    query = subprocess.run([BAZEL, "query", "--noshow_progress", "--output=xml", expression], cwd=ROOT, check=True,
+def _target(rule: ElementTree.Element) -> Target:
+    def values(attribute: str) -> list[str]:
+        return [item.attrib["value"] for item in rule.findall(f"list[@name='{attribute}']/*")]
+
+    label, tags = rule.attrib["name"], values("tags")
+    tiers = [Tier.named(tag.removeprefix("tier:")) for tag in tags if tag.startswith("tier:")]
+    if not tiers:
+        raise LookupError(f"{label} has no tier; declare it with a macro of ops/bazel, such as holdfast_script_test")
+    script = next((argument for argument in values("args")[:1] if argument.endswith(".py")), "")
+    if script and not (ROOT / script).is_file():
+        raise LookupError(f"{label}: its script {script} does not exist")
+    # The tests of the runner mention tiers, but give none to their own cases.
+    named = tiers_named_in((ROOT / script).read_text()) if script and "e2e" in tags else ()
+    return Target(label, tiers[0], frozenset(tags), rule.attrib["class"] == "cc_test", script,
+                  frozenset(tier for tier in named if tier > tiers[0]))
+
+
+def list_targets() -> list[Target]:
+    """All tests but the fuzzers, which need a build of their own. Raises LookupError for one without a tier."""
+    query = subprocess.run([BAZEL, "query", "--noshow_progress", "--output=xml", "tests(//...)"], cwd=ROOT, check=True,
                            stdout=subprocess.PIPE, text=True)
-    return [Target(rule.attrib["name"], frozenset(tag.attrib["value"] for tag in rule.findall("list[@name='tags']/*")),
-                   rule.attrib["class"] == "cc_test") for rule in ElementTree.fromstring(query.stdout).iter("rule")]
+    targets = map(_target, ElementTree.fromstring(query.stdout).iter("rule"))
+    return [target for target in targets if not target.has("fuzz")]
+
+
+def selection_flags(last: Tier, only: str) -> list[str]:
+    """For Bazel.test(): run the cases up to the tier `last`, or those of any tier whose names contain `only`."""
+    flags = [f"--test_env={case_selection.LAST_TIER_VARIABLE}={last}"]
+    if only:
+        # In a filter of GoogleTest, these characters would separate patterns.
+        flags += [f"--test_env={case_selection.ONLY_VARIABLE}={only}", f"--test_filter=*{re.sub('[-:]', '?', only)}*"]
+    if only or last == Tier.SOAK:
+        flags.append("--test_timeout=3600")
+    return flags
+
+
+def googletest_cases(target: Target) -> list[str]:
+    """The names of the cases of a test that the default configuration has built. None for other kinds of test."""
+    program = ROOT / "build/bin" / target.label.removeprefix("//").replace(":", "/")
+    if not target.compiled or target.label.endswith("_corpus_test") or not program.is_file():
+        return []
+    listed = subprocess.run([program, "--gtest_list_tests"], cwd=ROOT, capture_output=True, text=True, check=False)
+    suites = re.findall(r"^(\S+\.)(?: .*)?\n((?:  .*\n)+)", listed.stdout, re.M)
+    return [suite + line.split()[0] for suite, lines in suites for line in lines.splitlines()]
 
 
 def lower_priority(pid: int) -> None:
@@ -75,9 +116,9 @@ class Bazel:
     def build(self, labels: list[str], *flags: str) -> bool:
         return self._run("build", "--show_progress_rate_limit=30", *flags, "--", *labels) == 0
 
-    def test(self, labels: list[str], *flags: str) -> Iterator[Result]:
+    def test(self, labels: list[str], *flags: str, may_be_empty: bool = False) -> Iterator[Result]:
         """One result for each shard of each target. A target that did not run has failed."""
-        flags += ("--noshow_progress", "--test_summary=none", "--test_env=HOLDFAST_ORACLE", "--test_env=HOLDFAST_GATE")
+        flags += ("--noshow_progress", "--test_summary=none", "--test_env=HOLDFAST_ORACLE")
         if os.environ.get("CI"):
             # The commit is for replaying a seed. Elsewhere it would make the cache useless.
             flags += ("--nocache_test_results", "--test_env=HOLDFAST_COMMIT")
@@ -95,7 +136,7 @@ class Bazel:
                 *lines, partial = (partial + events.read()).split(b"\n")
                 for event in map(json.loads, lines):
                     if "testResult" in event:
-                        result = _result(event["id"]["testResult"]["label"], event["testResult"])
+                        result = _result(event["id"]["testResult"]["label"], event["testResult"], may_be_empty)
                         waiting.discard(result.name)
                         failed += result.failed
                         yield result
@@ -104,11 +145,12 @@ class Bazel:
             yield Result("bazel test", failed=1, remark=f"exit code {run.result()}")
 
 
-def _result(label: str, event: dict[str, Any]) -> Result:
+def _result(label: str, event: dict[str, Any], may_be_empty: bool) -> Result:
     files = {output["name"]: pathlib.Path(output["uri"].removeprefix("file://")).read_text(errors="replace")
              for output in event.get("testActionOutput", [])
              if output["name"] in ("test.log", "test.xml") and output.get("uri", "").startswith("file://")}
-    result = count_target(label, event.get("status") == "PASSED", files.get("test.log", ""), files.get("test.xml", ""))
+    result = count_target(label, event.get("status") == "PASSED", files.get("test.log", ""), files.get("test.xml", ""),
+                          may_be_empty)
     result.seconds = int(event.get("testAttemptDurationMillis", 0)) / 1000
     if event.get("cachedLocally") or event.get("executionInfo", {}).get("cachedRemotely"):
         result.remark = result.remark or "cached"

@@ -1,4 +1,4 @@
-"""Runs the quick tests, with --checks or --extended CI's other tiers, or with --all every test outside soak.
+"""Runs the tests of the tier `quick`, with --extended those of `ci`, or with --all every test outside `soak`.
 
 Each test is printed as it finishes, also into build/test.log or build/test-extended.log. The last line is
 `N passed, N failed`, and counts cases. Seeds are fixed; `ops/dev soak` tries fresh ones. If HOLDFAST_BIN names a copy
@@ -6,10 +6,12 @@ of build/bin, such as a release build, the process tests use the programs that i
 """
 
 import argparse
+import collections
 import concurrent.futures
 import contextlib
 import dataclasses
 import os
+import shlex
 import shutil
 import signal
 import subprocess
@@ -20,8 +22,12 @@ import time
 from collections.abc import Iterator
 from typing import TextIO
 
+import bazel_tests
+import case_selection
+import soak
 import test_tiers
-from bazel_tests import ROOT, Bazel, list_targets, lower_priority
+from bazel_tests import ROOT, Bazel, lower_priority
+from case_selection import Tier
 from test_results import Result, count_target
 from test_tiers import Step, Target
 
@@ -32,10 +38,11 @@ MINUTES_MAX = {"checks": 5, "quick": 25, "extended": 45, "all": 90}
 
 
 class Run:
-    """Runs steps, from any thread, and collects their results."""
+    """Runs steps, from any thread, and collects their results. `last` and `only` select the cases of `targets`."""
 
-    def __init__(self, targets: list[Target], log: TextIO) -> None:
+    def __init__(self, targets: list[Target], last: Tier, only: str, log: TextIO) -> None:
         self.targets = targets
+        self._last, self._only = last, only
         self._log = log
         self._lock = threading.Lock()
         self._start = time.monotonic()
@@ -104,12 +111,13 @@ class Run:
         if not labels:
             return
         process_tests = {target.label for target in self.targets if target.has("e2e")}
-        flags = [f"--jobs={step.jobs}", f"--local_test_jobs={step.jobs}"]
+        flags = [f"--jobs={step.jobs}", f"--local_test_jobs={step.jobs}",
+                 *bazel_tests.selection_flags(self._last, self._only)]
         if repeat:
             flags += [f"--runs_per_test={repeat}", "--nocache_test_results"]
         done = set()
         with Bazel(step.config, self.say) as bazel, self._step(step.name, bazel) as total:
-            for result in bazel.test(labels, *flags):
+            for result in bazel.test(labels, *flags, may_be_empty=bool(self._only)):
                 done.add(result.name)
                 self.say(f"[{len(done)}/{len(labels)}] {result.line()}")
                 total.passed += result.passed
@@ -125,6 +133,14 @@ class Run:
             if process.returncode is None:
                 os.killpg(process.pid, signal.SIGINT)
 
+    def unmatched(self) -> str:
+        """The error if --only has matched no case. Otherwise empty."""
+        if not self._only or self.failed or any(test.passed or test.skipped for test in self._tests):
+            return ""
+        names = [name for test in self._tests for name in test.unselected]
+        names += [name for target in self.targets for name in bazel_tests.googletest_cases(target)]
+        return case_selection.no_match("case", self._only, names)
+
     def finish(self, minutes_max: int, left_out: str) -> int:
         """Prints the summary, and returns the exit code."""
         expensive = sorted(self._tests, key=lambda test: -test.cpu_seconds)[:EXPENSIVE_SHOWN]
@@ -136,7 +152,7 @@ class Run:
         minutes = (time.monotonic() - self._start) / 60
         self.say(f"all, in {minutes:.1f} minutes; this output is also in {os.path.relpath(self._log.name, ROOT)}\n")
         if minutes > minutes_max:
-            self._warnings.append(f"this tier took over {minutes_max} minutes")
+            self._warnings.append(f"this run took over {minutes_max} minutes")
         lines = [f"skipped in {test.name}: {case}" for test in self._tests for case in test.skipped]
         lines += [f"warning: {text}; turn cases into unit tests, or move large sizes to ops/dev soak"
                   for text in self._warnings]
@@ -181,6 +197,7 @@ def run_ahead(run: Run, years: int) -> str:
 def check_sources(run: Run) -> None:
     with run.command_beside("format, layers, sizes", sys.executable, "ops/lint/tidy.py"):
         run.command("declared dependencies", sys.executable, "ops/lint/layering.py")
+        run.command("tiers of test scripts", sys.executable, "ops/lint/test_scripts.py")
         # Also the targets that no test depends on, such as benchmarks.
         run.build("analysis of all targets", "opt", ["//..."], "--nobuild", "--build_manual_tests")
 
@@ -194,19 +211,23 @@ def run_checks(run: Run) -> str:
     return "all tests."
 
 
-def run_quick(run: Run) -> str:
+def later_tests(all_targets: list[Target], last: Tier) -> str:
+    """How many tests each tier after `last` has, and the command that runs them."""
+    commands = {Tier.CI: "ops/dev test --extended", Tier.ALL: "ops/dev test --all", Tier.SOAK: "ops/dev soak"}
+    return ", ".join(f"{sum(target.tier == tier for target in all_targets)} tests of the tier {tier} (`{command}`)"
+                     for tier, command in commands.items() if tier > last)
+
+
+def run_quick(run: Run, later: str) -> str:
     """Returns what it left out."""
     check_sources(run)
     if run.failed:
         return "all tests, because a check failed."
     run_steps(run, test_tiers.QUICK)
-    others = [target for target in run.targets if not target.quick]
-    processes = sum(target.has("e2e") for target in others)
-    return (f"{processes} process tests, {len(others) - processes} other test targets, the sanitizers, the linters and "
-            "the documentation site. `ops/dev test --all` runs them.")
+    return f"the sanitizers, the linters, the documentation site, {later}."
 
 
-def run_extended(run: Run, steps: tuple[Step, ...], oracle: str | None, omitted: int) -> str:
+def run_extended(run: Run, steps: tuple[Step, ...], oracle: str | None, later: str) -> str:
     """Returns what it left out. Work without time limits runs beside the tests, at the lowest priority."""
     if steps is test_tiers.ALL:
         run_checks(run)
@@ -232,34 +253,52 @@ def run_extended(run: Run, steps: tuple[Step, ...], oracle: str | None, omitted:
     finally:
         background.shutdown(wait=False, cancel_futures=True)
         run.interrupt()
-    return ((f"{omitted} process and mutation tests (`ops/dev test --all`), " if omitted else "")
-            + ("" if oracle else "other projects' test data (--oracle DIR), ")
-            + "long and randomized tests (`ops/dev soak`).")
+    return ("" if oracle else "other projects' test data (--oracle DIR), ") + f"{later}."
+
+
+def print_list(targets: list[Target], with_soak_parts: bool) -> None:
+    lines = test_tiers.listing(targets)
+    if with_soak_parts:
+        lines += [f"soak   ops/dev soak --only {shlex.quote(part.name)}" for part in soak.all_parts(1, 1, [])]
+    counts = collections.Counter(line.split()[0] for line in lines)
+    print(*lines, ", ".join(f"{counts[str(tier)]} {tier}" for tier in Tier), sep="\n")
 
 
 def make_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="ops/dev test", description=__doc__)
     parser.add_argument("names", nargs="*", metavar="NAME",
-                        help="only these tests, of any tier: a directory, a file or a name such as bulk/webhooks")
-    tiers = parser.add_mutually_exclusive_group()
-    tiers.add_argument("--extended", dest="tier", action="store_const", const="extended", default="quick",
-                       help="clang-tidy, unit tests with sanitizers, and the process tests of tests/gate.txt")
-    tiers.add_argument("--checks", dest="tier", action="store_const", const="checks",
+                        help="only these tests: a subject such as outbound, a directory, a file, or a name of --list")
+    modes = parser.add_mutually_exclusive_group()
+    modes.add_argument("--list", action="store_true", help="only show the tests, each with its tier")
+    modes.add_argument("--checks", dest="mode", action="store_const", const="checks",
                        help="flake8, mypy, Biome and the documentation site")
-    tiers.add_argument("--all", dest="tier", action="store_const", const="all",
-                       help="the three tiers of CI, the other process tests and cases, and the mutation tests")
-    tiers.add_argument("--years-ahead", type=int, choices=range(1, 51), metavar="N",
+    modes.add_argument("--extended", dest="mode", action="store_const", const="extended",
+                       help="the tier ci, all unit tests with sanitizers, and clang-tidy")
+    modes.add_argument("--all", dest="mode", action="store_const", const="all",
+                       help="all that CI runs, and the tier all")
+    modes.add_argument("--years-ahead", type=int, choices=range(1, 51), metavar="N",
                        help="the quick tests and those of the guides, or the named ones, with a clock N years ahead")
+    parser.add_argument("--only", metavar="TEXT", default="",
+                        help="of the named tests, only the cases whose names contain TEXT, in any tier")
+    parser.add_argument("--up-to", choices=[str(tier) for tier in Tier],
+                        help="the last tier of the named or listed tests; default: all, and soak for --list")
     parser.add_argument("--repeat", type=int, metavar="N", help="run the named tests N times, beside a CPU load")
-    parser.add_argument("--oracle", metavar="DIR", help="directory of other projects' test data: see CONTRIBUTING.md")
+    parser.add_argument("--oracle", metavar="DIR", help="other projects' test data: see docs/development/tests.md")
+    parser.set_defaults(mode="quick")
     return parser
 
 
-def main() -> int:
-    parser = make_parser()
-    options = parser.parse_args()
+def parse(parser: argparse.ArgumentParser) -> argparse.Namespace:
+    """Also sets the variables that the tests read."""
+    options = parser.parse_intermixed_args()
     if options.repeat is not None and (options.repeat < 1 or not options.names):
         parser.error("--repeat needs the name of a test and a count of at least 1")
+    if options.only and (options.list or not options.names):
+        parser.error("--only selects the cases of named tests, as in: ops/dev test outbound/pauses --only restart")
+    if options.up_to and not (options.names or options.list):
+        parser.error("--up-to needs the name of a test; for a whole tier, use --extended, --all or ops/dev soak")
+    if options.names and options.mode == "checks":
+        parser.error("--checks runs no tests, so it takes no names")
     if options.oracle:
         if not os.path.isdir(options.oracle):
             parser.error(f"--oracle: {options.oracle} is not a directory")
@@ -268,34 +307,59 @@ def main() -> int:
         if not os.path.isfile(f"{programs}/node/holdfastd"):
             parser.error(f"HOLDFAST_BIN: {programs} is not a copy of build/bin")
         os.environ["HOLDFAST_BIN"] = os.path.abspath(programs)
+    return options
+
+
+def last_tier(options: argparse.Namespace) -> Tier:
+    if options.up_to:
+        return Tier.named(options.up_to)
+    if options.list:
+        return Tier.SOAK
+    if options.names or options.years_ahead:
+        return Tier.ALL
+    return {"extended": Tier.CI, "all": Tier.ALL}.get(options.mode, Tier.QUICK)
+
+
+def refuse(message: str) -> int:
+    print(f"ops/dev test: {message}", file=sys.stderr)
+    return 2
+
+
+def main() -> int:
+    options = parse(make_parser())
+    last = last_tier(options)
     try:
-        targets = selected = test_tiers.select(list_targets(), options.names)
-        if options.tier == "extended" and not options.names:
-            targets = test_tiers.gate(selected, (ROOT / "tests/gate.txt").read_text())
-            os.environ["HOLDFAST_GATE"] = "1"
-        if options.years_ahead and not options.names:
-            targets = [target for target in selected if target.quick or target.follows_guide]
+        all_targets = bazel_tests.list_targets()
+        targets = test_tiers.select(all_targets, options.names, last)
     except LookupError as error:
-        parser.error(str(error))
-    quick = options.tier == "quick"
-    if not quick or (options.names or options.years_ahead) and not all(target.quick for target in targets):
+        return refuse(str(error))
+    if options.list:
+        print_list(targets, with_soak_parts=not options.names and last == Tier.SOAK)
+        return 0
+    if options.years_ahead and not options.names:
+        targets = [target for target in targets if target.quick or target.follows_guide]
+    quick = options.mode == "quick"
+    if not quick or not all(target.quick for target in targets):
         subprocess.run(["ops/dev", "setup", "test"], cwd=ROOT, check=True)
-    steps = test_tiers.ALL if options.tier == "all" else test_tiers.EXTENDED
+    steps = test_tiers.ALL if options.mode == "all" else test_tiers.EXTENDED
     (ROOT / "build").mkdir(exist_ok=True)
     with open(ROOT / "build" / ("test.log" if quick else "test-extended.log"), "w") as log:
-        run = Run(targets, log)
+        run = Run(targets, last, options.only, log)
         if options.years_ahead:
             left_out = run_ahead(run, options.years_ahead)
         elif options.names:
             run_steps(run, test_tiers.NAMED if quick else test_tiers.ALL, options.repeat)
-            left_out = "all tests with other names."
+            later = [one.name for one in test_tiers.select(all_targets, options.names, Tier.SOAK) if one not in targets]
+            left_out = "all tests with other names" + (f", and {len(later)} of later tiers." if later else ".")
         elif quick:
-            left_out = run_quick(run)
-        elif options.tier == "checks":
+            left_out = run_quick(run, later_tests(all_targets, last))
+        elif options.mode == "checks":
             left_out = run_checks(run)
         else:
-            left_out = run_extended(run, steps, options.oracle, len(selected) - len(targets))
-        return run.finish(MINUTES_MAX["extended" if options.years_ahead else options.tier], left_out)
+            left_out = run_extended(run, steps, options.oracle, later_tests(all_targets, last))
+        if error_text := run.unmatched():
+            return refuse(error_text)
+        return run.finish(MINUTES_MAX["extended" if options.years_ahead or options.names else options.mode], left_out)
 
 
 if __name__ == "__main__":

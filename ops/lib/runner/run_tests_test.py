@@ -4,12 +4,13 @@ import contextlib
 import io
 import itertools
 import os
+import re
 import sys
 from unittest import mock
 
 import cases
 import test_tiers
-from cases import expect, expect_equal
+from cases import Tier, expect, expect_equal
 from test_results import count_target
 from test_tiers import Target
 
@@ -53,52 +54,120 @@ def cpu_time_is_read():
 
 
 def every_target_runs_at_most_once_in_each_build():
-    tags = ("e2e", "quick", "heavy", "noasan", "sanitized", "tsan")
-    for label, compiled, *chosen in itertools.product(("//base:x", "//new:x"), *[(False, True)] * (len(tags) + 1)):
-        target = Target(label, frozenset(itertools.compress(tags, chosen)), compiled)
+    tags = ("e2e", "heavy", "noasan", "sanitized", "tsan")
+    for tier, *chosen in itertools.product(Tier, *[(False, True)] * len(tags)):
+        target = Target("//a:x", tier, frozenset(itertools.compress(tags, chosen)))
         for steps in (test_tiers.ALL, test_tiers.NAMED):
             builds = [step.config for step in steps if step.takes(target)]
             expect(builds and len(builds) == len(set(builds)), f"{target} runs in {builds}")
 
 
+def ci_runs_the_ci_cases_of_a_quick_test():
+    tiers = test_tiers.tiers_named_in('counter.run("a", a, tier=Tier.CI)')
+    target = Target("//a:x", Tier.QUICK, frozenset({"e2e"}), case_tiers=tiers)
+    expect(any(step.takes(target) for step in test_tiers.EXTENDED), "no step of --extended runs it")
+
+
+TARGETS = [Target("//tests/e2e/bulk:mailing_test", Tier.QUICK, frozenset({"covers:mailings"})),
+           Target("//tests/e2e/bulk:mailing_api_test", Tier.ALL, case_tiers=frozenset({Tier.SOAK})),
+           Target("//smtp/dns:dns_test"),
+           Target("//tests/e2e/bulk:large_test", Tier.SOAK, script="tests/e2e/bulk/scenario.py"),
+           Target("//node/bulk/mailing:store_test")]
+
+
+def selected(names, last=Tier.ALL):
+    return [TARGETS.index(target) for target in test_tiers.select(TARGETS, names, last)]
+
+
 def names_select_whole_components():
-    targets = [Target("//tests/e2e/bulk:mailing_test"), Target("//tests/e2e/bulk:mailing_api_test"),
-               Target("//smtp/dns:dns_test"), Target("//tests/e2e/bulk:large_test", frozenset({"soak"}))]
-    for name, wanted in (("bulk/mailing", [0]), ("./tests/e2e/bulk/mailing.py", [0]), (targets[0].label, [0]),
-                         ("bulk/", [0, 1]), ("//smtp/...", [2]), ("smtp/dns/dane_test.cc", [2]), ("large", [3])):
-        expect_equal(test_tiers.select(targets, [name]), [targets[index] for index in wanted], name)
-    expect_equal(test_tiers.select(targets, []), targets[:3], "without a name")
-    try:
-        test_tiers.select(targets, ["smtp", "mail"])
-    except LookupError as error:
-        return str(error)
-    raise cases.CaseFailed("a name that means no test was accepted")
+    for name, wanted in (("bulk/mailing", [0, 4]), ("./tests/e2e/bulk/mailing.py", [0]), (TARGETS[0].label, [0]),
+                         ("bulk/", [0, 1, 4]), ("//smtp/...", [2]), ("smtp/dns/dane_test.cc", [2]),
+                         ("smtp/dns/dane.h", [2]), ("large", [3]), ("bulk/scenario.py", [3])):
+        expect_equal(selected([name]), wanted, name)
+    for index, target in enumerate(TARGETS):
+        expect(index in selected([target.name]), f"the listed name {target.name} does not select its test")
 
 
-def the_gate_omits_only_unlisted_and_tagged_tests():
-    targets = [Target("//a:unit_test"), Target("//a:quick_test", frozenset({"e2e", "quick"})),
-               *(Target(label, frozenset({"e2e"})) for label in ("//a:listed_test", "//a:other_test")),
-               Target("//a:mutation_test", frozenset({"not_in_ci"}))]
-    expect_equal(test_tiers.gate(targets, "# a/other\n\na/listed  why\n"), targets[:3], "the gate")
-    try:
-        test_tiers.gate(targets, "a/renamed  why\n")
-    except LookupError as error:
-        return str(error)
-    raise cases.CaseFailed("a line that means no test was accepted")
+def a_tier_includes_the_earlier_ones():
+    expect_equal([selected([], tier) for tier in Tier], [[0], [0, 2, 4], [0, 1, 2, 4], [0, 1, 2, 3, 4]], "all tests")
+    expect_equal(selected(["bulk"], Tier.CI), [0, 4], "a subject")
 
 
-def only_the_gate_omits_cases():
-    for gate, want in (("", (2, 0, [])), ("1", (1, 0, ["b: `ops/dev test --all` runs it"]))):
-        counter = cases.Cases()
-        with mock.patch.dict(os.environ, HOLDFAST_GATE=gate), contextlib.redirect_stdout(io.StringIO()) as log:
-            counter.run_if(True, "a", lambda: None)
-            counter.run_if(False, "b", lambda: None)
-            counter.finish()
-        expect_equal(counts(True, log.getvalue(), INVENTED), want, f"with HOLDFAST_GATE={gate}")
+def an_unknown_name_gets_suggestions():
+    for name, first in (("mailing_apj", "bulk/mailing_api"), ("cluster/large", "bulk/large"), ("smpt/dns", "smtp/dns"),
+                        ("bulks", "bulk")):
+        try:
+            selected(["smtp", name])
+        except LookupError as error:
+            expect_equal(str(error).splitlines()[1].strip(), first, f"the first suggestion for {name}")
+        else:
+            raise cases.CaseFailed(f"{name} means no test, but was accepted")
+
+
+def the_list_has_each_tier():
+    expect_equal([" ".join(line.split()) for line in test_tiers.listing(TARGETS[:4])],
+                 ["soak bulk/large", "quick bulk/mailing mailings", "all bulk/mailing_api some cases in soak",
+                  "ci smtp/dns"], "the list")
+
+
+def run_script(script, only=None, **environment):
+    """The exit code, the names of the cases that passed, and the output of script(counter)."""
+    with mock.patch.dict(os.environ, environment, clear=True), contextlib.redirect_stdout(io.StringIO()) as log, \
+            contextlib.redirect_stderr(log):
+        counter = cases.Cases(only)
+        script(counter)
+        code = counter.finish()
+    return code, re.findall(r"^ok    (.*?)  ", log.getvalue(), re.M), log.getvalue()
+
+
+def in_each_tier(counter):
+    for tier in Tier:
+        counter.run(f"case of {tier}", lambda: None, tier=tier)
+
+
+def a_case_runs_from_its_tier_on():
+    names = [f"case of {tier}" for tier in Tier]
+    for tier in Tier:
+        code, passed, log = run_script(in_each_tier, HOLDFAST_TIER=str(tier))
+        expect_equal((code, passed, len(counts(True, log)[2])), (0, names[:tier + 1], 3 - tier), f"up to {tier}")
+    expect_equal(run_script(in_each_tier)[1], names, "by hand")
+
+
+def only_selects_in_any_tier():
+    for text in ("of soak", "Case_Of_SOAK"):
+        expect_equal(run_script(in_each_tier, HOLDFAST_TIER="ci", HOLDFAST_ONLY=text)[1], ["case of soak"], text)
+
+
+def an_unknown_case_gets_suggestions():
+    code, _, log = run_script(in_each_tier, "of saok")
+    expect(code == 2 and "no case matches" in log and "case of soak" in log and "passed" not in log, log)
+    code, _, log = run_script(in_each_tier, HOLDFAST_ONLY="of saok")
+    result = count_target("x", code == 0, log, may_be_empty=True)
+    expect_equal((result.passed, result.failed, len(result.unselected)), (0, 0, 4), "for the runner")
+
+
+def a_story_runs_up_to_the_selected_case():
+    def script(counter, broken=""):
+        with counter.story():
+            for name in ("first", "second", "third"):
+                counter.run(name, expect, name != broken, "broken")
+        counter.run("alone", lambda: None)
+    for only, wanted in (("second", ["first", "second"]), ("ir", ["first", "second", "third"]), ("alone", ["alone"])):
+        expect_equal(run_script(script, only)[:2], (0, wanted), only)
+    expect_equal(run_script(lambda counter: script(counter, "first"), "third")[:2], (1, []), "after a failure")
+
+
+def a_selected_case_runs_the_cases_within_it():
+    def script(counter):
+        counter.run("guide", counter.run, "step", lambda: None)
+    expect_equal(run_script(script, "guide")[1], ["step", "guide"], "cases")
 
 
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(case.__name__.replace("_", " "), case) for case in (
         a_target_without_cases_fails, a_crash_after_the_count_fails, skipped_cases_are_named, cpu_time_is_read,
-        failures_are_repeated, every_target_runs_at_most_once_in_each_build, names_select_whole_components,
-        the_gate_omits_only_unlisted_and_tagged_tests, only_the_gate_omits_cases)]))
+        failures_are_repeated, every_target_runs_at_most_once_in_each_build, ci_runs_the_ci_cases_of_a_quick_test,
+        names_select_whole_components, a_tier_includes_the_earlier_ones, an_unknown_name_gets_suggestions,
+        the_list_has_each_tier, a_case_runs_from_its_tier_on, only_selects_in_any_tier,
+        an_unknown_case_gets_suggestions, a_story_runs_up_to_the_selected_case,
+        a_selected_case_runs_the_cases_within_it)]))

@@ -21,7 +21,10 @@ import sys
 import time
 
 import bazel_tests
+import case_selection
 import released
+from case_selection import Tier
+from test_tiers import Target
 
 ROOT = pathlib.Path(__file__).absolute().parents[3]
 COUNT_LINE = re.compile(r"^(\d+) passed, (\d+) failed", re.M)
@@ -71,8 +74,8 @@ def script(name: str, arguments: str) -> Part:
     return part
 
 
-def all_parts(minutes: int, rounds: int, labels: list[str]) -> list[Part]:
-    """`labels`: the tests that are tagged `soak`."""
+def all_parts(minutes: int, rounds: int, targets: list[Target]) -> list[Part]:
+    """Each of `targets` is a part if it, or one of its cases, is in the tier `soak`."""
     fresh = int(time.time())
     return [
         dev("kill -9 under load", f"crash {rounds}"),
@@ -83,14 +86,12 @@ def all_parts(minutes: int, rounds: int, labels: list[str]) -> list[Part]:
         *(dev(f"upgrade of {name}", f"soak roll --release {name}") for name in released.EARLIER),
         script("upgrade of an installation", "release/upgrade_from_setup.py"),
         script("cluster upgrade", "remote/rolling.py --release 0.2.0"),
+        script("formations of 0.5.0", "cluster/only_copy.py --release 0.5.0"),
+        script("credentials that 0.5.0 stored", "remote/provider_credentials.py --release 0.5.0"),
         script("distant sites", f"remote/sites.py --minutes {minutes}"),
         *(dev(f"simulation {floor}", f"sim --minutes {minutes} --from {fresh} --floor {floor}")
           for floor in ("core", "host", "node", "mixed", "refusals")),
-        script("overload", "cluster/overload.py"),
-        script("partial failures", "cluster/partial_failures.py --drop"),
-        script("replays", "cluster/replay.py"),
-        script("testssl.sh", "interop/testssl.py"),
-        script("ClamAV", "interop/milter_clamav.py"),
+        script("partial failures", "outbound/partial_failures.py --drop"),
         script("DKIM rotation", "interop/dkim_rotation.py --domains 2000 --wait 1"),
         script("addresses as in Postfix", f"interop/postfix_addresses.py --count 500 --seed {fresh}"),
         script("import from Postfix", f"interop/postfix_differential.py --count 1000 --seed {fresh}"),
@@ -99,7 +100,8 @@ def all_parts(minutes: int, rounds: int, labels: list[str]) -> list[Part]:
         script("two million recipients", "backup_mx/hosted_domains.py --addresses 2000000"),
         script("mailing", "bulk/scenario.py --recipients 200000"),
         script("idempotency keys", "bulk/idempotency.py --requests 10000 --kills 10 --only repeats"),
-        *(dev(label.rpartition("/")[2].replace(":", "/").removesuffix("_test"), f"test {label}") for label in labels),
+        *(dev(target.name, f"test {target.label} --up-to soak") for target in targets
+          if Tier.SOAK in (target.tier, *target.case_tiers)),
         dev("clock one year ahead", "test --years-ahead 1"),
         dev("clock ten years ahead", "test --years-ahead 10"),
         dev("relocatable archive", "soak archive"),
@@ -169,7 +171,8 @@ def select(parts: list[Part], names: list[str]) -> list[Part]:
     for name in names:
         matches = [part for part in parts if part.name == name] or [part for part in parts if name in part.name]
         if not matches:
-            raise LookupError(f"there is no part '{name}'; see ops/dev soak --list")
+            raise LookupError(case_selection.no_match("part", name, [part.name for part in parts])
+                              + "\n`ops/dev soak --list` shows all parts.")
         found += matches
     return [part for part in parts if part in found or not names]
 
@@ -211,8 +214,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
 
 def main() -> int:
     options = parse(sys.argv[1:])
-    labels = sorted(target.label for target in bazel_tests.list_targets() if target.has("soak"))
-    return execute(all_parts(options.minutes, options.rounds, labels), options)
+    targets = sorted(bazel_tests.list_targets(), key=lambda target: target.name)
+    return execute(all_parts(options.minutes, options.rounds, targets), options)
 
 
 if __name__ == "__main__":

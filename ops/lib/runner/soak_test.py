@@ -10,7 +10,8 @@ from unittest import mock
 
 import cases
 import soak
-from cases import expect, expect_equal
+from cases import Tier, expect, expect_equal
+from test_tiers import Target
 
 PASS = "echo '2 passed, 0 failed'"
 
@@ -59,19 +60,26 @@ def only_a_complete_success_passes(folder: str) -> None:
 
 
 def an_unknown_name_is_refused(folder: str) -> None:
-    expect_output(call(folder, [part("one")], "--only", "one", "--only", "two"), 2, "no part 'two'")
+    expect_output(call(folder, [part("one")], "--only", "one", "--only", "two"), 2, "no part matches 'two'")
     expect_equal(os.listdir(folder), [], "files")
 
 
 def each_part_has_its_own_files(folder: str) -> None:
-    parts = soak.all_parts(1, 1, ["//tests/e2e/a:large_test", "//tests/e2e/b:large_test"])
+    parts = soak.all_parts(1, 1, [Target(f"//tests/e2e/{name}:large_test", Tier.SOAK) for name in "ab"])
     expect_equal(len({one.file(pathlib.Path(folder), "log") for one in parts}), len(parts), "log files")
 
 
+def every_test_with_a_soak_case_is_a_part(_: str) -> None:
+    targets = [Target("//a:large_test", Tier.SOAK), Target("//a:mixed_test", case_tiers=frozenset({Tier.SOAK})),
+               Target("//a:other_test", Tier.ALL)]
+    commands = [one.command[1:] for one in soak.all_parts(1, 1, targets) if one.name.startswith("a/")]
+    expect_equal(commands, [["test", target.label, "--up-to", "soak"] for target in targets[:2]], "commands")
+
+
 def main() -> int:
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     for case in (listing_runs_nothing, resuming_runs_what_has_not_passed, only_a_complete_success_passes,
-                 an_unknown_name_is_refused, each_part_has_its_own_files):
+                 an_unknown_name_is_refused, each_part_has_its_own_files, every_test_with_a_soak_case_is_a_part):
         with tempfile.TemporaryDirectory() as folder:
             counter.run(case.__name__.replace("_", " "), case, folder)
     return counter.finish()

@@ -1,5 +1,5 @@
 """The cases and costs of a test target. Bazel counts only targets, so cases are read from GoogleTest's XML, or from the
-lines `FAIL  NAME`, `skip  NAME: why` and `N passed, N failed` that scripts print (cases.py)."""
+lines `FAIL  NAME`, `skip  NAME: why`, `other NAME` and `N passed, N failed` that scripts print (cases.py)."""
 
 import dataclasses
 import re
@@ -7,6 +7,7 @@ import xml.etree.ElementTree as ElementTree
 
 COUNT_LINE = re.compile(r"^(\d+) passed, (\d+) failed", re.M)
 SKIP_LINE = re.compile(r"^skip  (.+)$", re.M)
+OTHER_LINE = re.compile(r"^other (.+)$", re.M)
 FAILED_CASE = re.compile(r"^FAIL  (.*(?:\n      .*)*)", re.M)
 CPU_LINE = re.compile(r"^CPU seconds: ([\d.]+) user, ([\d.]+) system$", re.M)
 # Of the failures of one target.
@@ -23,6 +24,7 @@ class Result:
     cpu_seconds: float = 0
     remark: str = ""
     failures: list[str] = dataclasses.field(default_factory=list)  # Each is a name, and below it a message.
+    unselected: list[str] = dataclasses.field(default_factory=list)  # Of a script in which --only matched no case.
 
     def line(self) -> str:
         counts = {"passed": self.passed, "failed": self.failed, "skipped": len(self.skipped)}
@@ -61,12 +63,14 @@ def _count_xml(text: str, result: Result) -> bool:
     return True
 
 
-def count_target(name: str, ok: bool, log: str, xml: str = "") -> Result:
-    """`ok`: the exit code was 0. A crash is a failure, and so is a target that reports neither a case nor a skip."""
+def count_target(name: str, ok: bool, log: str, xml: str = "", may_be_empty: bool = False) -> Result:
+    """`ok`: the exit code was 0. A crash is a failure, and so is a target that reports neither a case nor a skip,
+    unless it `may_be_empty` because --only selects the cases."""
     result = Result(name)
     if not _count_xml(xml, result):
         result.skipped = SKIP_LINE.findall(log)
         result.failures = FAILED_CASE.findall(log)
+        result.unselected = OTHER_LINE.findall(log)
         for passed, failed in COUNT_LINE.findall(log)[-1:]:
             result.passed, result.failed = int(passed), int(failed)
     for user, system in CPU_LINE.findall(log)[-1:]:
@@ -76,5 +80,5 @@ def count_target(name: str, ok: bool, log: str, xml: str = "") -> Result:
         end = CPU_LINE.sub("", log).rstrip().splitlines()[-LINES_SHOWN:]
         result.failures = result.failures or ["\n".join(["the end of its output:", *end])]
     elif not (result.passed or result.failed or result.skipped):
-        result.failed, result.remark = 1, "it reported no case"
+        result.failed, result.remark = int(not may_be_empty), "it reported no case"
     return result

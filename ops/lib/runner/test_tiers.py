@@ -1,21 +1,34 @@
-"""Which tests each tier of `ops/dev test` runs, in which build, and how many at a time."""
+"""Which tests a run of `ops/dev test` selects, in which build it runs them, and how many at a time."""
 
 import dataclasses
 import re
 from collections.abc import Callable, Iterable
 
-# The unit tests of other directories take too long to compile twice, and run only under AddressSanitizer.
-QUICK_UNIT_TESTS = ("//base", "//raft", "//queue", "//smtp", "//tests/queue", "//tests/raft/core", "//tests/smtp")
+import case_selection
+from case_selection import Tier
 
 
 @dataclasses.dataclass(frozen=True)
 class Target:
     label: str
+    tier: Tier = Tier.CI
     tags: frozenset[str] = frozenset()
     compiled: bool = False  # A C++ test, not a script.
+    script: str = ""  # The path of its Python script, if it has one.
+    case_tiers: frozenset[Tier] = frozenset()  # The later tiers that cases of the script name.
 
     def has(self, *tags: str) -> bool:
         return not self.tags.isdisjoint(tags)
+
+    @property
+    def name(self) -> str:
+        """As select() takes it: outbound/pauses, or smtp/dns for //smtp/dns:dns_test."""
+        path = _as_path(self.label).strip("/").removeprefix("tests/e2e/")
+        return path if self.has("e2e") else re.sub(r"(^|/)(\w+)/\2$", r"\1\2", path)
+
+    @property
+    def covers(self) -> str:
+        return "".join(tag.removeprefix("covers:") for tag in self.tags if tag.startswith("covers:"))
 
     @property
     def optimised_only(self) -> bool:
@@ -23,7 +36,7 @@ class Target:
 
     @property
     def quick(self) -> bool:
-        return self.has("quick") or self.compiled and not self.has("noasan") and self.label.startswith(QUICK_UNIT_TESTS)
+        return self.tier == Tier.QUICK
 
     @property
     def follows_guide(self) -> bool:
@@ -45,11 +58,15 @@ class Step:
         return [target.label for target in targets if self.takes(target)]
 
 
+def _is_extended(target: Target) -> bool:
+    return target.optimised_only and (not target.quick or Tier.CI in target.case_tiers)
+
+
 # Process tests mostly wait for timers, so six fit on two cores.
 QUICK = (Step("unit tests, quick process tests", "opt", 6, lambda one: one.quick),)
 EXTENDED = (
-    Step("process tests", "opt", 6, lambda one: one.optimised_only and not one.heavy and not one.quick),
-    Step("heavy process tests, simulations", "opt", 2, lambda one: one.optimised_only and one.heavy and not one.quick),
+    Step("process tests", "opt", 6, lambda one: _is_extended(one) and not one.heavy),
+    Step("heavy process tests, simulations", "opt", 2, lambda one: _is_extended(one) and one.heavy),
     Step("unit tests and holdfastd, ASan and UBSan", "asan", 3, lambda one: not one.optimised_only),
     Step("threaded code, TSan", "tsan", 2, lambda one: one.has("tsan")),
 )
@@ -62,42 +79,53 @@ NAMED = (
 )
 
 
+def tiers_named_in(source: str) -> frozenset[Tier]:
+    """The tiers that the cases of a Python script name."""
+    return frozenset(Tier[name] for name in re.findall(r"\bTier\.(CI|ALL|SOAK)\b", source))
+
+
 def _as_path(text: str) -> str:
     """//tests/e2e/bulk:webhooks_test and tests/e2e/bulk/webhooks.py both become /tests/e2e/bulk/webhooks/."""
-    return "/" + re.sub(r"(_test)?(\.py|\.cc)?$", "", text.replace(":", "/").strip("./")) + "/"
+    return "/" + re.sub(r"(_test)?(\.py|\.cc|\.h)?$", "", text.replace(":", "/").strip("./")) + "/"
 
 
-def select(targets: list[Target], names: list[str]) -> list[Target]:
-    """The targets that any of `names` means: a directory, a file, a label, or whole components of one.
+def _meant_by(name: str, targets: list[Target]) -> list[Target]:
+    """Raises LookupError, with suggestions, if that is none."""
+    path = _as_path(name)
+    # A script may serve several targets, and the C++ tests of a directory are one target.
+    meant = ([target for target in targets if path in _as_path(target.label)]
+             or [target for target in targets if target.script and _as_path(target.script).endswith(path)]
+             or [target for target in targets
+                 if name.endswith((".cc", ".h")) and _as_path(name.rpartition("/")[0]) in _as_path(target.label)])
+    if not meant:
+        last = path.split("/")[-2]
+        names = [target.name for target in targets]
+        directories = {part for one in names for part in one.split("/")[:-1]}
+        moved = [one for one in names if one.rpartition("/")[2] == last]
+        raise LookupError(case_selection.no_match("test", name, moved or [*sorted(directories), *names])
+                          + "\n`ops/dev test --list` shows all tests.")
+    return meant
 
-    Tests for `ops/dev soak` need their own name. Raises LookupError for a name that means none."""
-    if not names:
-        return [target for target in targets if not target.has("soak")]
 
-    def matching(name: str) -> set[Target]:
-        path = _as_path(name)
-        return {target for target in targets
-                if (_as_path(target.label).endswith(path) if target.has("soak") else path in _as_path(target.label))}
+def select(targets: list[Target], names: list[str], last: Tier) -> list[Target]:
+    """The targets up to the tier `last` that any of `names` means: a directory, a file, a label, or whole components of
+    one. Without names, all up to that tier. A name that means only tests of later tiers selects those of the first.
 
-    found: set[Target] = set()
+    Raises LookupError for a name that means none."""
+    found = set() if names else {target for target in targets if target.tier <= last}
     for name in names:
-        # The C++ tests of a directory are one target.
-        meant = matching(name) or name.endswith(".cc") and matching(name.rpartition("/")[0])
-        if not meant:
-            raise LookupError(f"no test matches '{name}'; name a directory or a test, such as smtp or bulk/webhooks")
-        found |= meant
+        meant = _meant_by(name, targets)
+        limit = max(last, min(target.tier for target in meant))
+        found |= {target for target in meant if target.tier <= limit}
     return [target for target in targets if target in found]
 
 
-def gate(targets: list[Target], listing: str) -> list[Target]:
-    """`targets` without those tagged `not_in_ci` and unlisted process tests. `listing` is the text of tests/gate.txt.
-
-    Raises LookupError for a line that does not mean exactly one test."""
-    listed = set()
-    for name in re.findall(r"^[^#\s]+", listing, re.M):
-        meant = [target for target in targets if _as_path(target.label).endswith(_as_path(name))]
-        if len(meant) != 1:
-            raise LookupError(f"tests/gate.txt: '{name}' matches {len(meant)} tests instead of one")
-        listed.add(meant[0])
-    return [target for target in targets if not target.has("e2e", "not_in_ci") or target.has("quick", "sanitized")
-            or target in listed]
+def listing(targets: list[Target]) -> list[str]:
+    """A line for each target: its tier, its name, what it covers, and the later tiers of its cases."""
+    width = max(len(target.name) for target in targets)
+    lines = []
+    for target in sorted(targets, key=lambda one: one.name):
+        later = " and ".join(map(str, sorted(target.case_tiers)))
+        remarks = "; ".join(filter(None, (target.covers, later and f"some cases in {later}")))
+        lines.append(f"{target.tier!s:5}  {target.name:{width}}  {remarks}".rstrip())
+    return lines

@@ -2,10 +2,9 @@
 find what they ask for; docs/metrics.md has every metric. A private Prometheus watches. How long an alert waits (`for`)
 is what ops/monitoring/alerts_test.py tries; here it doesn't.
 
-  ops/dev run tests/e2e/cluster/alerts.py [--only NAME] [--write]      --write: makes docs/metrics.md anew
+  ops/dev run tests/e2e/admin/alerts.py [--only NAME] [--write]      --write: makes docs/metrics.md anew
 """
 
-import argparse
 import contextlib
 import datetime
 import json
@@ -191,8 +190,7 @@ CASES = (
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--write", action="store_true")
     options = parser.parse_args()
     counter = cases.Cases(options.only)

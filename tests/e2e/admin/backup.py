@@ -1,7 +1,7 @@
 """All machines are lost, and a new cluster goes on with what people had made: from a backup and the secrets key, by the
 commands of docs/guides/backup.md.
 
-  ops/dev run tests/e2e/cluster/backup.py [--only NAME]
+  ops/dev run tests/e2e/admin/backup.py [--only NAME]
 """
 
 import pathlib
@@ -263,7 +263,7 @@ def main() -> int:
         site.dns.ttl = 1
         options = sink_module.SinkOptions(tls=certs.server_context(site.certificate, site.key),
                                           accounts={ACCOUNT: MARKER})
-        with sink_module.Sink(options) as provider:
+        with sink_module.Sink(options) as provider, counter.story():
             world = World(provider, site)
             for title, case in CASES:
                 counter.run(title, case, world)

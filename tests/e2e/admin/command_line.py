@@ -1,6 +1,6 @@
 """The CLI against a real node: `setup` run again, policy files, secrets, and behaviour on a terminal.
 
-  ops/dev run tests/e2e/cluster/command_line.py
+  ops/dev run tests/e2e/admin/command_line.py
 """
 
 import os
@@ -294,7 +294,7 @@ def blank_lines_after_a_secret_are_ignored(node, _):
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with sink_module.Sink() as sink, harness.Node(harness.NodeOptions()) as node:
+    with sink_module.Sink() as sink, harness.Node(harness.NodeOptions()) as node, counter.story():
         start_by_setup(node, sink)
         for case in (a_new_cluster_has_a_recipient_delimiter, the_test_mail_is_delivered, a_new_option_takes_effect,
                      setup_keeps_an_edited_node_file,

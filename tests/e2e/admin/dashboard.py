@@ -1,6 +1,6 @@
 """The console's overview without a session: any node shows all nodes, and only authorized clients see mail addresses.
 
-  ops/dev run tests/e2e/cluster/dashboard.py [--only NAME]
+  ops/dev run tests/e2e/admin/dashboard.py [--only NAME]
 """
 
 import base64

@@ -1,7 +1,7 @@
 """The diagnostic commands work on every node, whichever leads: why mail waits, how it would be routed, what a message
 contains, and who changed what.
 
-  ops/dev run tests/e2e/cluster/diagnostics.py [--only NAME]
+  ops/dev run tests/e2e/admin/diagnostics.py [--only NAME]
 """
 
 import base64

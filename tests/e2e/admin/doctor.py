@@ -187,7 +187,7 @@ def main():
     netns.require()
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     zone = Zone()
-    with contextlib.ExitStack() as stack:
+    with contextlib.ExitStack() as stack, counter.story():
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
         dns = stack.enter_context(dns_responder.Responder(zone, ttl=1))
         at = stack.enter_context(World(folder, zone, dns.port))

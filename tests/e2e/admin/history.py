@@ -1,7 +1,7 @@
 """What became of mail: every node knows it of all mail, also after it has left, and after the node was replaced. A
 program that follows the events loses none over the deaths of leaders.
 
-  ops/dev run tests/e2e/cluster/history.py [--only NAME]
+  ops/dev run tests/e2e/admin/history.py [--only NAME]
 """
 
 import json
@@ -148,7 +148,7 @@ def main():
     counter = cases.from_arguments(__doc__)
     with sink_module.Sink() as sink:
         options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, steady_leaders=False)
-        with cluster_module.Cluster(3, options) as cluster:
+        with cluster_module.Cluster(3, options) as cluster, counter.story():
             cluster.start()
             wait_until(cluster.all_led, SECONDS, "each group has a leader")
             world = cluster_world.World(cluster, sink)

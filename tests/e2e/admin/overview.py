@@ -1,6 +1,6 @@
 """The overview of a real cluster: every node reports the same delays, causes and failure tolerance.
 
-  ops/dev run tests/e2e/cluster/overview.py [--only NAME]
+  ops/dev run tests/e2e/admin/overview.py [--only NAME]
 """
 
 import json

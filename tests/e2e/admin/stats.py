@@ -137,8 +137,8 @@ def lists_the_oldest_first(world):
 
 
 def main():
-    counter = cases.Cases()
-    with cluster_world.started(counter, policy_extra=POLICY) as world:
+    counter = cases.from_arguments(__doc__)
+    with cluster_world.started(counter, policy_extra=POLICY) as world, counter.story():
         counter.run("every node counts each outcome", counts_each_outcome, world)
         counter.run("a crashed node copies what it has lost", survives_a_crash, world)
     counter.run("a new node has the same figures and warnings", lambda: cluster_world.on_own_cluster(

@@ -3,7 +3,6 @@
   ops/dev run tests/e2e/backup_mx/backscatter.py [--only NAME] [--messages N]
 """
 
-import argparse
 import concurrent.futures
 import contextlib
 import dataclasses
@@ -12,6 +11,7 @@ import smtplib
 import sys
 import time
 
+import cases
 import cluster as cluster_module
 import dns_responder
 import emails
@@ -198,13 +198,12 @@ def world():
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only")
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--messages", type=int, default=1000, help="with forged senders; a multiple of 5")
     options = parser.parse_args()
     netns.require()
     counter = Cases(options.only)
-    with world() as at:
+    with world() as at, counter.story():
         counter.run("forged senders get no DSN", forged_senders_get_nothing, at, options.messages)
         counter.run("mail whose sender was not told can be redelivered", withheld_mail_is_kept, at)
         counter.run("the SPF results agree with pyspf", results_agree_with_pyspf, at)

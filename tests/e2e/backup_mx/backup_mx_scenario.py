@@ -7,7 +7,6 @@ returns without its mailboxes, is repaired, and is later restored from a backup.
 mailbox, and no bounce may have left. Senders pass SPF, so that a bounce would be sent if there were one.
 """
 
-import argparse
 import concurrent.futures
 import contextlib
 import datetime
@@ -194,12 +193,12 @@ def run_scenario(domains, messages):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--domains", type=int, default=40)
     parser.add_argument("--messages", type=int, default=400)
     options = parser.parse_args()
     netns.require()
-    counter = cases.Cases(None)
+    counter = cases.Cases(options.only)
     counter.run("outage, empty return and restore", run_scenario, options.domains, options.messages)
     return counter.finish()
 

@@ -2,7 +2,6 @@
 
 --addresses sets the size of the load during which a node is killed."""
 
-import argparse
 import re
 import subprocess
 import sys
@@ -169,9 +168,8 @@ def a_killed_load_leaves_whole_lists(world, addresses):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--addresses", type=int, default=100_000)
-    parser.add_argument("--only", metavar="PART", help="of a case's name")
     options = parser.parse_args()
     counter = cases.Cases(options.only)
     brief = 'domain_profiles { name: "brief" expiry: "1s" }'

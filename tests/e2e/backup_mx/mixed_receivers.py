@@ -3,7 +3,6 @@
 Retry intervals are the default ones, so mail that is deferred by mistake does not arrive within a case.
 """
 
-import argparse
 import contextlib
 import random
 import smtplib
@@ -206,8 +205,7 @@ def like_postfix(seed):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", metavar="PART", help="of a case's name")
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--seed", type=int, default=1, help="the first one")
     parser.add_argument("--seeds", type=int, default=5)
     options = parser.parse_args()

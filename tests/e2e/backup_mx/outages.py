@@ -5,7 +5,6 @@
 Retries are an hour apart unless a case says otherwise, so mail arrives only if the return makes it due.
 """
 
-import argparse
 import concurrent.futures
 import email
 import os
@@ -370,8 +369,7 @@ def quota_and_expiry():
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only", metavar="PART", help="of a case's name")
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--messages", type=int, default=150, help="that wait for the empty primary")
     options = parser.parse_args()
     counter = cases.Cases(options.only)

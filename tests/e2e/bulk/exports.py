@@ -93,7 +93,7 @@ def show_and_remove_name_the_entry_of_the_policy(world):
 
 
 def main():
-    counter = cases.Cases(sys.argv[2] if sys.argv[1:2] == ["--only"] else None)
+    counter = cases.from_arguments(__doc__)
     with World(policy=POLICY) as world:
         for function in (unsubscribed_rows_get_no_mail, unused_columns_do_not_matter,
                          the_node_parses_an_uploaded_list, options_take_an_address_with_its_name,

@@ -3,7 +3,6 @@
   ops/dev run tests/e2e/bulk/idempotency.py [--requests 10000 --kills 10]
 """
 
-import argparse
 import collections
 import concurrent.futures
 import json
@@ -120,10 +119,9 @@ def without_a_quorum_only_repeats_are_answered(world):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--requests", type=int, default=400)
     parser.add_argument("--kills", type=int, default=2)
-    parser.add_argument("--only")
     options = parser.parse_args()
     counter = cases.Cases(options.only)
     with bulk_world.World(nodes=3, steady_leaders=False) as world:

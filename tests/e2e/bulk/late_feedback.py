@@ -188,7 +188,7 @@ def without_quorum(world):
 
 
 def main():
-    counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     netns.require()
     with installed_world.World() as world:
         counter.run("docs/guides/campaign-software.md", follow_the_guide, world)

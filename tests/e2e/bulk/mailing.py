@@ -268,7 +268,7 @@ def pause_kill_resume():
 
 
 def main():
-    counter = cases.Cases(sys.argv[2] if sys.argv[1:2] == ["--only"] else None)
+    counter = cases.from_arguments(__doc__)
     with World(policy=POLICY) as world:
         for name, function in (("lists saved by LibreOffice and Python", saved_lists),
                                ("bad input names line and remedy, and stores nothing", bad_input),

@@ -191,7 +191,7 @@ def without_a_quorum(world):
 
 
 def main():
-    counter = cases.Cases(sys.argv[2] if sys.argv[1:2] == ["--only"] else None)
+    counter = cases.from_arguments(__doc__)
     with World(nodes=3, policy=POLICY) as world:
         api = Api(world)
         for name, function in (("one request", one_request), ("a draft in batches", draft),

@@ -45,7 +45,7 @@ def pauses_itself():
 
 
 def main():
-    counter = cases.Cases(None)
+    counter = cases.from_arguments(__doc__)
     counter.run("a mailing pauses itself and sends one summary", pauses_itself)
     return counter.finish()
 

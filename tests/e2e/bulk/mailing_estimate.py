@@ -32,7 +32,7 @@ def slowest_receiver_decides(world: World) -> None:
 
 
 def main() -> int:
-    counter = cases.Cases(None)
+    counter = cases.from_arguments(__doc__)
     with World(nodes=3, policy=POLICY) as world:
         counter.run("the slowest receiver decides, on every node", slowest_receiver_decides, world)
     return counter.finish()

@@ -118,7 +118,7 @@ def complaints(world):
 
 
 def main():
-    counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     if not CORPUS.is_dir():
         counter.skip("the corpus set-of-emails", "it needs `ops/dev test --extended --oracle DIR`")
         return counter.finish()

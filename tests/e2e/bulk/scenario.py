@@ -7,7 +7,6 @@ resumed. Bounces, a complaint and an unsubscribe come back and reach a webhook, 
 The counters must equal the receiver's record.
 """
 
-import argparse
 import collections
 import contextlib
 import email
@@ -190,10 +189,10 @@ def run_scenario(recipients):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--recipients", type=int, default=1500)
     options = parser.parse_args()
-    counter = cases.Cases(None)
+    counter = cases.Cases(options.only)
     counter.run("a mailing through a crash, a pause and feedback", run_scenario, options.recipients)
     return counter.finish()
 

@@ -182,12 +182,9 @@ def on_one_node(counter):
 
 
 def main():
-    counter = cases.Cases()
-    part = sys.argv[-1] if len(sys.argv) > 1 else ""
-    if part in "one node":
-        counter.run("one node", on_one_node, counter)
-    if part in "priority":
-        counter.run("priority: password resets overtake a newsletter, also after a node is killed", priority)
+    counter = cases.from_arguments(__doc__)
+    on_one_node(counter)
+    counter.run("priority: password resets overtake a newsletter, also after a node is killed", priority)
     return counter.finish()
 
 

@@ -379,7 +379,7 @@ def one_node_cannot_connect():
 
 
 def main():
-    counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     netns.require()
     with installed_world.World(nodes=3) as world:
         counter.run("docs/guides/webhooks.md", by_the_guide, world)

@@ -148,11 +148,11 @@ def an_old_copy_at_a_new_address_is_not_followed(cluster):
 
 def main():
     netns.require()
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     options = harness.NodeOptions(routes={"*": "[127.0.0.1]:9"}, retry_waits=("1h",), expiry="5d",
                                   policy_extra=f'trusted_networks: "{netns.HUB}" postmaster_address: "admin@one.test"')
     with netns.Links() as links, tempfile.TemporaryDirectory() as folder, \
-            chaos_world.Cluster(3, options, links, pathlib.Path(folder)) as cluster:
+            chaos_world.Cluster(3, options, links, pathlib.Path(folder)) as cluster, counter.story():
         cluster.start()
         for case in (the_node_file_overrides_the_address_of_an_added_node, an_announced_address_restores_the_quorum,
                      the_address_is_kept_across_restarts, a_clone_is_refused_and_reported,

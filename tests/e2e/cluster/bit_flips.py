@@ -15,7 +15,6 @@ node runs; then it is also restarted after its scrub. The seed decides the file,
 Any other result fails, as do altered mail and, with three nodes, a missing message or the need for an operator.
 """
 
-import argparse
 import collections
 import pathlib
 import random
@@ -164,11 +163,10 @@ class Trials:
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--flips", type=int, default=3)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--nodes", type=int, choices=(1, 3))
-    parser.add_argument("--only", metavar="PART", help="of a flip's name")
     arguments = parser.parse_args()
     netns.require()
     counter = cases.Cases(arguments.only)

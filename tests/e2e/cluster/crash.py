@@ -12,7 +12,6 @@ long as it becomes shorter.
   ops/dev run tests/e2e/cluster/crash.py --rounds 3 [--seed N] [--connections N]
 """
 
-import argparse
 import asyncio
 import json
 import os
@@ -115,7 +114,7 @@ def one_round(number, node, sink, options, rng):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seed", type=int, default=None)
     parser.add_argument("--connections", type=int, default=8)
@@ -124,7 +123,7 @@ def main():
     seed = options.seed if options.seed is not None else int.from_bytes(os.urandom(4), "big")
     print(f"crash: {options.rounds} rounds, --seed {seed} repeats the moments of the kills", flush=True)
     rng = random.Random(seed)
-    counter = cases.Cases()
+    counter = cases.Cases(options.only)
     with sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)) as sink:
         routes = {"*": f"[127.0.0.1]:{sink.port}"}
         options_of_node = harness.NodeOptions(routes=routes, in_doubt_wait=NOT_YET,

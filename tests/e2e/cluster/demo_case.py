@@ -62,7 +62,7 @@ def lost_interrupt():
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     counter.run("demo", demo)
     counter.run("demo --keep restarts a killed node, and cleans up", keep)
     counter.run("demo --keep ends although smtplib swallows the interrupt", lost_interrupt)

@@ -71,7 +71,7 @@ def an_empty_directory_without_peers_begins_nothing(cluster: cluster_module.Clus
 
 def main() -> int:
     counter = cases.from_arguments(__doc__)
-    with cluster_module.Cluster(3, harness.NodeOptions()) as cluster:
+    with cluster_module.Cluster(3, harness.NodeOptions()) as cluster, counter.story():
         for case in (one_of_three_waits_for_the_others, one_that_joins_waits_to_be_let_in,
                      an_empty_directory_without_peers_begins_nothing):
             counter.run(case.__name__.replace("_", " "), case, cluster)

@@ -11,7 +11,6 @@ After each draw:
   ops/dev run tests/e2e/cluster/fault_pairs.py --draws 10 --with recover   # only draws with that fault
 """
 
-import argparse
 import concurrent.futures
 import contextlib
 import pathlib
@@ -252,9 +251,10 @@ def run_draw(plan):
         return judge(site, *apply(site, plan))
 
 
-def run_all(names, jobs, more):
+def run_all(names, jobs, more, only):
     """Each in a process with its own namespaces."""
-    counter = cases.Cases()
+    counter = cases.Cases(only)
+    names = [name for name in names if counter.selects(f"draw {name}")]
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         runs = [pool.submit(subprocess.run, [sys.executable, __file__, *more, "--draw", name],
                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) for name in names]
@@ -266,7 +266,7 @@ def run_all(names, jobs, more):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--draw", help=f"only this seed, or one of: {', '.join(chaos_pairs.FIXED)}")
     parser.add_argument("--draws", type=int, default=40, help="besides the fixed ones; default: %(default)s")
     parser.add_argument("--seed", type=int, default=1, help="of the first draw; default: %(default)s")
@@ -277,12 +277,12 @@ def main():
     if options.draw is None:
         seeds = [str(seed) for seed in range(options.seed, options.seed + options.draws)]
         if options.required:
-            return run_all(seeds, options.jobs, ["--with", options.required])
-        return run_all([*chaos_pairs.FIXED, *seeds], options.jobs, [])
+            return run_all(seeds, options.jobs, ["--with", options.required], options.only)
+        return run_all([*chaos_pairs.FIXED, *seeds], options.jobs, [], options.only)
     if options.draw not in chaos_pairs.FIXED and not options.draw.isdecimal():
         parser.error(f"'{options.draw}' is neither a seed nor a fixed draw")
     netns.require()
-    counter = cases.Cases()
+    counter = cases.Cases(options.only)
     plan = chaos_pairs.FIXED.get(options.draw) or chaos_pairs.draw(int(options.draw), options.required or "")
     counter.run(f"draw {options.draw}", run_draw, plan)
     return counter.finish()

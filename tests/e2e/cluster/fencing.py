@@ -18,7 +18,7 @@ import plain_mail
 import proxy
 import sink as sink_module
 import statements
-from cases import expect, expect_equal, wait_until
+from cases import Tier, expect, expect_equal, wait_until
 from membership import recover
 
 SECONDS = 60
@@ -251,7 +251,7 @@ def main():
     counter.run("both sites follow the policy while their link is cut",
                 both_sites_follow_the_policy_while_their_link_is_cut)
     counter.run("a returning node catches up first", a_returning_node_catches_up_first)
-    counter.run_if(False, "a node without the control log steps back", a_node_without_the_control_log_steps_back)
+    counter.run("a node without the control log steps back", a_node_without_the_control_log_steps_back, tier=Tier.ALL)
     return counter.finish()
 
 

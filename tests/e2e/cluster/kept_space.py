@@ -5,7 +5,6 @@ It takes minutes, and mounts a file system as space.py does.
   ops/dev run tests/e2e/cluster/kept_space.py [--megabytes 900] [--megabytes-per-second 8]
 """
 
-import argparse
 import shutil
 import smtplib
 import sys
@@ -33,7 +32,7 @@ def keep_more_than_fits(node: harness.Node, messages: int, per_second: float) ->
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--megabytes", type=int, default=900)
     parser.add_argument("--megabytes-per-second", type=float, default=8)
     options = parser.parse_args()
@@ -51,7 +50,7 @@ def main() -> int:
             finally:
                 node.kill()
 
-    counter = cases.Cases()
+    counter = cases.Cases(options.only)
     counter.run("copies are evicted before mail is refused", on_a_small_disk)
     return counter.finish()
 

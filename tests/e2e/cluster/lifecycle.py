@@ -275,7 +275,7 @@ CASES = (
 
 
 def main():
-    counter = cases.Cases(only=sys.argv[1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     for name, function, *arguments in CASES:
         counter.run(name, function, *arguments)
     return counter.finish()

@@ -5,7 +5,6 @@ must say: nothing lost, changed, bounced twice, or both delivered and bounced. T
 ops/lib/results/account.py, which must come to the same figures.
 """
 
-import os
 import signal
 import subprocess
 import sys
@@ -135,7 +134,7 @@ def files_are_sent_to_a_sink_with_tls(folder):
 
 
 def main():
-    counter = cases.Cases(os.environ.get("HOLDFAST_ONLY"))
+    counter = cases.from_arguments(__doc__)
     # Deferred ones are taken after a while, so that every message ends while we wait.
     with holdfast_bench.Sink("--reject-percent", "5", "--defer-percent", "5", "--defer-for", "20s",
                              "--silent-percent", "1") as sink:

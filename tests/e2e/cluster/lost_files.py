@@ -15,7 +15,7 @@ import harness
 import rebuilds
 import sink as sink_module
 import statements
-from cases import expect, expect_equal, wait_until
+from cases import Tier, expect, expect_equal, wait_until
 
 SECONDS = 60
 
@@ -123,9 +123,10 @@ def what_cannot_be_restored_comes_from_the_other_nodes():
 def main():
     counter = cases.from_arguments(__doc__)
     for case in (the_logs_of_all_nodes_are_deleted, a_single_node_loses_one_kind_of_file_after_another,
-                 the_data_directory_is_deleted, what_cannot_be_restored_comes_from_the_other_nodes):
-        counter.run_if(case is not what_cannot_be_restored_comes_from_the_other_nodes, case.__name__.replace("_", " "),
-                       case)
+                 the_data_directory_is_deleted):
+        counter.run(case.__name__.replace("_", " "), case)
+    counter.run("what cannot be restored comes from the other nodes",
+                what_cannot_be_restored_comes_from_the_other_nodes, tier=Tier.ALL)
     return counter.finish()
 
 

@@ -150,7 +150,7 @@ CASES = (
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with cluster_world.started(counter, in_doubt_wait="2s") as world:
+    with cluster_world.started(counter, in_doubt_wait="2s") as world, counter.story():
         for name, function in CASES:
             counter.run(name, function, World(world.cluster, world.sink))
     return counter.finish()

@@ -6,7 +6,6 @@ The limit is a file in the test's own mount namespace. The kernel does not enfor
 process's peak resident memory.
 """
 
-import argparse
 import concurrent.futures
 import pathlib
 import re
@@ -86,11 +85,11 @@ def the_default_budgets_fit(cluster, messages):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--messages", type=int, default=32)
-    messages = parser.parse_args().messages
+    arguments = parser.parse_args()
     netns.require()
-    counter = cases.Cases()
+    counter = cases.Cases(arguments.only)
     if not show_limit():
         counter.skip("memory budgets", "no cgroup file system is mounted")
         return counter.finish()
@@ -101,7 +100,7 @@ def main():
         for number in cluster.small_disks:  # A tmpfs would never make the memtables wait.
             subprocess.run(["umount", cluster.node(number).data], check=True)
         counter.run("an explicit budget gets a warning", an_explicit_budget_gets_a_warning, cluster.node(1))
-        counter.run("the default budgets fit", the_default_budgets_fit, cluster, messages)
+        counter.run("the default budgets fit", the_default_budgets_fit, cluster, arguments.messages)
     return counter.finish()
 
 

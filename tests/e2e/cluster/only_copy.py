@@ -1,6 +1,6 @@
 """No automatic step erases what may be the only copy of a message: unmounted disks, restored images and clones.
 
-With HOLDFAST_RELEASED_BIN, the programs of 0.5.0 in that directory also form clusters.
+With `--release 0.5.0`, the programs of that release also form clusters.
 """
 
 import contextlib
@@ -17,12 +17,12 @@ import damage_world
 import harness
 import netns
 import rebuilds
+import released
 import sink as sink_module
 import statements
 from cases import expect, expect_equal, wait_until
 from rebuilds import SECONDS
 
-RELEASED = os.environ.get("HOLDFAST_RELEASED_BIN")
 TODAY = "node/holdfastd"
 
 
@@ -251,14 +251,17 @@ def a_clone_and_a_fourth_old_store_need_a_command():
 
 
 def main():
-    counter = cases.from_arguments(__doc__)
+    parser = cases.make_parser(__doc__)
+    parser.add_argument("--release", choices=["0.5.0"])
+    options = parser.parse_args()
+    counter = cases.Cases(options.only)
+    old = options.release and f"{released.programs(options.release)}/{TODAY}"  # Its build needs the network.
     netns.require()
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     for case in (all_nodes_wait_for_their_disks, a_single_node_waits_for_its_disk, two_formations_refuse_each_other,
                  mail_that_restored_nodes_lack_is_kept_and_imported, a_clone_and_a_fourth_old_store_need_a_command):
         counter.run(case.__name__.replace("_", " "), case)
-    if RELEASED:
-        old = f"{RELEASED}/{TODAY}"
+    if old:
         counter.run("the older formation is of 0.5.0", two_formations_refuse_each_other, (old, old, old))
         counter.run("the older formation is of mixed nodes", two_formations_refuse_each_other, (TODAY, old, TODAY))
     return counter.finish()

@@ -16,6 +16,7 @@ import time
 import cases
 import cluster_world
 import smtp_client
+from cases import Tier
 from cluster_world import Loads, mail_reply
 from faulty_cluster import FaultyCluster, SlowSyncs
 
@@ -255,7 +256,7 @@ def main():
     with cluster_world.started(counter, make=FaultyCluster, overload=OVERLOAD) as world:
         world.cluster.wait_spread()
         counter.run("a node is starved", a_node_is_starved, world)
-        counter.run_long("a disk is slow", a_disk_is_slow, world)
+        counter.run("a disk is slow", a_disk_is_slow, world, tier=Tier.SOAK)
         counter.run("a hopeless node sends clients elsewhere", a_hopeless_node_sends_clients_elsewhere, world)
         counter.run("a clock is off", a_clock_is_off, world)
         counter.run("elections finish on slow storage", elections_finish_on_slow_storage, world)

@@ -9,7 +9,7 @@ import damage_world
 import harness
 import rebuilds
 import statements
-from cases import expect, expect_equal, wait_until
+from cases import Tier, expect, expect_equal, wait_until
 from rebuilds import SECONDS
 
 ANY_TIME = 'rebuild { interval_min: "0s" }'
@@ -157,10 +157,11 @@ def main():
     for story in ((a_young_store_without_its_log, an_old_image), (a_wiped_disk, the_old_disk_returns_on_the_same_day),
                   (the_scrub_finds_a_damaged_table,), (a_clone_with_an_empty_disk_evicts_nobody,),
                   (two_wiped_nodes_change_nothing,)):
-        in_gate = story[0] in (a_wiped_disk, the_scrub_finds_a_damaged_table, two_wiped_nodes_change_nothing)
-        if counter.gate_omits(in_gate, ", ".join(case.__name__.replace("_", " ") for case in story)):
+        in_ci = story[0] in (a_wiped_disk, the_scrub_finds_a_damaged_table, two_wiped_nodes_change_nothing)
+        if not counter.includes(", ".join(case.__name__.replace("_", " ") for case in story),
+                                Tier.CI if in_ci else Tier.ALL):
             continue
-        with cluster_world.started(counter, environment={"HOLDFAST_SUPERVISED": "1"}) as world:
+        with cluster_world.started(counter, environment={"HOLDFAST_SUPERVISED": "1"}) as world, counter.story():
             world.cluster.settle()
             for case in story:
                 counter.run(case.__name__.replace("_", " "), case, world)

@@ -142,7 +142,7 @@ def main():
     with sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)) as sink:
         node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s",
                                            steady_leaders=False)
-        with cluster_module.Cluster(3, node_options) as cluster:
+        with cluster_module.Cluster(3, node_options) as cluster, counter.story():
             cluster.start()
             cluster.wait_spread()
             world = World(cluster, sink)

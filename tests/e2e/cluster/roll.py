@@ -15,7 +15,6 @@ and the answer to the final dot, and no node that takes MAIL within 10 seconds.
   ops/dev run tests/e2e/cluster/roll.py [--release VERSION] [--old DIR]
 """
 
-import argparse
 import asyncio
 import collections
 import contextlib
@@ -245,7 +244,7 @@ def run(counter, old):
             steady_leaders=False)
         if features:
             options = features.configure(options)
-        with cluster_module.Cluster(3, options, cluster_id="roll") as cluster:
+        with cluster_module.Cluster(3, options, cluster_id="roll") as cluster, counter.story():
             world = World(cluster, sink, features)
             for node in cluster.nodes:
                 install(node, old)
@@ -270,8 +269,7 @@ def run(counter, old):
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="ops/dev soak roll", description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__, prog="ops/dev soak roll")
     parser.add_argument("--release", choices=list(released.RELEASES), default=released.EARLIER[-1],
                         help="the release to begin with; default: %(default)s")
     parser.add_argument("--old", type=pathlib.Path, metavar="DIR",
@@ -283,7 +281,7 @@ def main():
         folder = options.old.absolute() if options.old else released.programs(options.release)
     except (released.NotThere, subprocess.CalledProcessError) as error:
         sys.exit(f"ops/dev soak roll: {error}")
-    counter = cases.Cases()
+    counter = cases.Cases(options.only)
     run(counter, Build(str(options.old or f"release {options.release}"), str(folder / "node/holdfastd"),
                        str(folder / "ops/cli/holdfast"), options.old_level or released.RELEASES[options.release].level))
     return counter.finish()

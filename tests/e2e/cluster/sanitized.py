@@ -71,13 +71,13 @@ def all_nodes_stop_without_a_report(cluster):
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     with sink_module.Sink() as sink:
         # The sanitized programs are many times slower.
         options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, timers={"commit_timeout": "30s"},
                                       policy_extra='streams { name: "bulk" message_rate: "10/1s" }',
                                       steady_leaders=False)
-        with cluster_module.Cluster(3, options) as cluster:
+        with cluster_module.Cluster(3, options) as cluster, counter.story():
             for case, *arguments in ((the_program_is_sanitized,), (a_node_stops_while_it_waits_for_its_peers, cluster),
                                      (three_nodes_start_and_relay, cluster, sink),
                                      (a_mailing_survives_a_failover, cluster, sink),

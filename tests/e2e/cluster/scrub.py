@@ -167,7 +167,7 @@ def main():
             counter.run("three nodes: a node with an unreadable table does not count",
                         a_node_with_an_unreadable_table_does_not_count, world)
         # One story: its last step delivers the copies that the steps before it have repaired.
-        with damage_world.started(links, 3, PLAIN) as world:
+        with damage_world.started(links, 3, PLAIN) as world, counter.story():
             for case in (reclaiming_space_repairs_from_a_peer, a_clean_stop_does_not_need_the_log,
                          a_copy_that_returns_releases_the_message, an_unreadable_body_is_repaired,
                          two_damaged_copies_are_repaired_before_the_third_is_lost):

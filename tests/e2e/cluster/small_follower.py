@@ -72,7 +72,7 @@ def main():
     port = harness.free_port()
     options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{port}"}, disk_reserve_bytes=RESERVE_BYTES, expiry="5d",
                                   steady_leaders=False)
-    with disks.QuickSink(port) as sink, cluster_module.Cluster(3, options) as cluster:
+    with disks.QuickSink(port) as sink, cluster_module.Cluster(3, options) as cluster, counter.story():
         cluster.nodes[2].data.mkdir()
         subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES}", "tmpfs", cluster.nodes[2].data], check=True)
         cluster.start()

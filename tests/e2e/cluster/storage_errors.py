@@ -4,7 +4,6 @@
   ops/dev run tests/e2e/cluster/storage_errors.py --all           # each operation with each errno
 """
 
-import argparse
 import errno
 import itertools
 import os
@@ -20,7 +19,7 @@ import chaos_machines
 import harness
 import netns
 import statements
-from cases import expect, expect_equal
+from cases import Tier, expect, expect_equal
 from chaos_disks import Operation
 
 OPERATIONS = (*Operation, Operation.CHANGE, Operation.ALL)
@@ -183,8 +182,7 @@ def on_a_new_site(links, case, *arguments):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only", metavar="PART", default="", help="of a case's name")
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--all", action="store_true")
     parser.add_argument("--seed", type=int, default=1)
     options = parser.parse_args()
@@ -194,14 +192,14 @@ def main():
     pairs = itertools.product(OPERATIONS, errors) if options.all else zip(OPERATIONS, itertools.cycle(errors))
     with netns.Links() as links:
         for operation, error in pairs:
-            counter.run_if(operation in (Operation.CHANGE, Operation.ALL),
-                           f"{operation.name} fails with {errno.errorcode[error]}", on_a_new_site, links,
-                           an_operation_fails, operation, error)
+            counter.run(f"{operation.name} fails with {errno.errorcode[error]}", on_a_new_site, links,
+                        an_operation_fails, operation, error,
+                        tier=Tier.CI if operation in (Operation.CHANGE, Operation.ALL) else Tier.ALL)
         for case in (syncs_fail_on_all_nodes, what_failed_to_sync_is_written_again, a_table_cannot_be_read,
                      the_inodes_are_used_up, the_file_system_is_read_only_at_the_start,
                      no_file_can_be_read_for_over_a_minute):
-            run = counter.run_long if case is no_file_can_be_read_for_over_a_minute else counter.run
-            run(case.__name__.replace("_", " "), on_a_new_site, links, case)
+            counter.run(case.__name__.replace("_", " "), on_a_new_site, links, case,
+                        tier=Tier.SOAK if case is no_file_can_be_read_for_over_a_minute else Tier.CI)
     return counter.finish()
 
 

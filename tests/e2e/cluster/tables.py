@@ -5,7 +5,6 @@ Also the overview of hosted domains.
   ops/dev run tests/e2e/cluster/tables.py --measure ADDRESSES   times a load and concurrent commands
 """
 
-import argparse
 import concurrent.futures
 import pathlib
 import re
@@ -233,15 +232,14 @@ CASES = (
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--measure", type=int, metavar="ADDRESSES")
     options = parser.parse_args()
     counter = cases.Cases(options.only)
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
         sizes = (10_000, options.measure) if options.measure else (DOMAINS, ADDRESSES)
         world = World(pathlib.Path(name), *sizes)
-        with world.cluster:
+        with world.cluster, counter.story():
             for title, case in (("measurement", measure),) if options.measure else CASES:
                 counter.run(title, case, world)
     return counter.finish()

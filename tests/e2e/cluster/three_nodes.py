@@ -3,7 +3,6 @@
   ops/dev run tests/e2e/cluster/three_nodes.py [--only NAME] [--rounds N]
 """
 
-import argparse
 import asyncio
 import concurrent.futures
 import functools
@@ -225,8 +224,7 @@ def a_lost_directory_does_not_return(world):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--rounds", type=int, default=3, help="of kill -9")
     options = parser.parse_args()
     counter = cases.Cases(options.only)

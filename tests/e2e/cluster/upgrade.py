@@ -13,6 +13,7 @@ import cluster as cluster_module
 import cluster_world
 import harness
 import sink as sink_module
+from cases import Tier
 from upgrades import (LEVEL_3, LEVELS, OLD, PREVIOUS, READY_SECONDS, RELEASED_LEVEL, TODAY, hear_each_other,
                       raise_level, raised_by, start_upgraded, wait_level, wait_whole)
 
@@ -324,7 +325,7 @@ def main():
     with sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)) as sink:
         node_options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, in_doubt_wait="2s",
                                            steady_leaders=False)
-        with cluster_module.Cluster(3, node_options) as cluster:
+        with cluster_module.Cluster(3, node_options) as cluster, counter.story():
             for node in cluster.nodes:
                 node.program = OLD
             cluster.start()
@@ -339,10 +340,10 @@ def main():
             counter.run("only the unreleased level needs a flag", only_the_unreleased_level_needs_a_flag, world)
             if counter.failed:
                 cluster.print_logs()
-        counter.run_if(False, "who missed the raise gets nothing with the old build",
-                       who_missed_the_raise_gets_nothing_with_the_old_build, node_options)
-        counter.run_if(False, "no group waits for who went back just before the raise",
-                       no_group_waits_for_who_went_back_just_before, node_options)
+        counter.run("who missed the raise gets nothing with the old build",
+                    who_missed_the_raise_gets_nothing_with_the_old_build, node_options, tier=Tier.ALL)
+        counter.run("no group waits for who went back just before the raise",
+                    no_group_waits_for_who_went_back_just_before, node_options, tier=Tier.ALL)
     return counter.finish()
 
 

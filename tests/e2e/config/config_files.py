@@ -1,7 +1,7 @@
 """The node file and the policy file as a process meets them: saved by other systems' programs, with mistakes that an
 earlier build did not know of.
 
-  ops/dev run tests/e2e/cluster/config_files.py [--only NAME]
+  ops/dev run tests/e2e/config/config_files.py [--only NAME]
 """
 
 import signal

@@ -1,6 +1,6 @@
 """Three nodes whose node files name no policy: the cluster has none until somebody applies one, and works all the same.
 
-  ops/dev run tests/e2e/cluster/no_policy.py [--only NAME]
+  ops/dev run tests/e2e/config/no_policy.py [--only NAME]
 """
 
 import sys
@@ -56,7 +56,8 @@ def main():
     counter = cases.from_arguments(__doc__)
     with dns_responder.Responder(ANSWERS) as responder, cluster_world.started(
             counter, policy_file=False,
-            node_extra=f'resolver {{ forwarders: "127.0.0.1:{responder.port}" timeout: "5s" }}\n') as world:
+            node_extra=f'resolver {{ forwarders: "127.0.0.1:{responder.port}" timeout: "5s" }}\n') as world, \
+            counter.story():
         world.cluster.wait_spread()
         acknowledged = []
         counter.run("mail is taken while the control group elects",

@@ -102,7 +102,7 @@ def save_screenshot(options: argparse.Namespace) -> int:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = cases.make_parser(__doc__)
     console_stories.add_options(parser)
     parser.add_argument("--sources", action="store_true",
                         help="use the console's sources instead of holdfastd's copy; needs `ops/dev console prepare`")

@@ -78,7 +78,7 @@ def smarthost(options: argparse.Namespace) -> int:
 
 def main() -> int:
     visits = {"trial": trial, "smarthost": smarthost}
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("visit", choices=visits)
     console_stories.add_options(parser)
     options = parser.parse_args()

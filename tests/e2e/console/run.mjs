@@ -28,8 +28,29 @@ const user = await User.create(browser, settings, {
 });
 const { page } = user;
 const counts = { passed: 0, failed: 0 };
-const isSelected = (name) =>
-  settings.only.length === 0 || settings.only.some((part) => name.includes(part));
+const unselected = [];
+const normalized = (text) => text.toLowerCase().replaceAll("_", " ");
+
+/** As Cases.selects() in cases.py, among the cases of `parts`. */
+function isSelected(name) {
+  if (settings.parts.length > 0 && !settings.parts.some((part) => name.includes(part)))
+    return false;
+  if (normalized(name).includes(normalized(settings.only))) return true;
+  unselected.push(name);
+  return false;
+}
+
+/** As Cases.finish() in cases.py. */
+function finish() {
+  const isUnmatched = settings.only && !counts.passed && !counts.failed;
+  if (isUnmatched && !settings.byRunner) {
+    console.error(`no case matches '${settings.only}'; the cases are:`, unselected);
+    return 2;
+  }
+  if (isUnmatched) console.log(unselected.map((name) => `other ${name}`).join("\n"));
+  console.log(`${counts.passed} passed, ${counts.failed} failed`);
+  return counts.failed || !(counts.passed || isUnmatched) ? 1 : 0;
+}
 
 async function runCase(name, body, clicksMax = CLICKS_MAX) {
   if (!isSelected(name)) return;
@@ -154,8 +175,7 @@ try {
     await page.screenshot({ path: settings.screenshot });
   } else {
     await (settings.visit ? runVisit() : runAll());
-    console.log(`${counts.passed} passed, ${counts.failed} failed`);
-    process.exitCode = counts.failed || !counts.passed ? 1 : 0;
+    process.exitCode = finish();
   }
 } finally {
   await browser.close();

@@ -1,7 +1,6 @@
 """`ops/dev containers` and `ops/dev chart`: checks the prerequisites, builds the image, and runs one of the two suites
 in network and mount namespaces of its own, from which no other host can be reached."""
 
-import argparse
 import importlib
 import importlib.util
 import os
@@ -36,7 +35,7 @@ def missing(suite: str) -> list[str]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="ops/dev", description=__doc__)
+    parser = cases.make_parser(__doc__, prog="ops/dev")
     parser.add_argument("suite", choices=OTHER_TOOLS)
     parser.add_argument("--image", type=pathlib.Path, metavar="FILE", help="default: build it with `ops/dev image`")
     options = parser.parse_args()
@@ -48,10 +47,10 @@ def main() -> int:
             return 1
         if not image.is_file():
             parser.error(f"{image} is not a file")
-        netns.enter([__file__, options.suite, "--image", str(image)])
+        netns.enter([__file__, options.suite, "--image", str(image), "--only", options.only or ""])
     # Containers would outlive this process, so SIGTERM must unwind the stack too.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    counter = cases.Cases()
+    counter = cases.Cases(options.only)
     # Imported only now, because a suite needs the modules that were checked above.
     importlib.import_module(options.suite).run(counter, options.image)
     return counter.finish()

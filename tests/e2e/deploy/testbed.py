@@ -48,10 +48,11 @@ class Testbed:
 
     def run_steps(self, counter: cases.Cases, steps: Iterable[tuple[str, Callable[..., Any]]], *arguments: Any) -> None:
         """Runs cases that depend on each other, up to the first failure."""
-        for name, step in steps:
-            if not counter.run(name, step, *arguments):
-                for container in {each.spec.name: each for each in self.runtime.containers}.values():
-                    print(f"--- {container.spec.name} ({container.address}), exit code {container.process.poll()}:",
-                          *container.log().splitlines()[-8:], sep="\n")
-                print("The remaining cases depend on the failed one, and were not run.")
-                return
+        with counter.story():
+            for name, step in steps:
+                if not counter.run(name, step, *arguments):
+                    for container in {each.spec.name: each for each in self.runtime.containers}.values():
+                        print(f"--- {container.spec.name} ({container.address}), exit code {container.process.poll()}:",
+                              *container.log().splitlines()[-8:], sep="\n")
+                    print("The remaining cases depend on the failed one, and were not run.")
+                    return

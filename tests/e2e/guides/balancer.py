@@ -57,7 +57,7 @@ def health_checks_are_quiet(place: guide_site.Place) -> None:
 
 
 def main() -> int:
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     netns.require()
     guide_site.make_room()
     with guide_site.Place({"mail1.example.com": "10.0.0.1"}) as place:

@@ -192,7 +192,8 @@ def main():
         (folder / "basic").write_text(f"crm:{SECRET}")
         node = place.setup("--next-hop", place.next_hop, *place.tls, "--submission")
         node.smtp_port = 587
-        with pebble.Pebble(folder, harness.free_port(), resolver, environment={"PEBBLE_WFE_NONCEREJECT": "0"}) as ca:
+        with pebble.Pebble(folder, harness.free_port(), resolver, environment={"PEBBLE_WFE_NONCEREJECT": "0"}) as ca, \
+                counter.story():
             values = {"PORT": receiver.port, "DIRECTORY": ca.directory, "AUTHORITY": ca.authority}
             site = Site(node, folder, re.sub("|".join(values), lambda found: str(values[found[0]]), EVERYTHING))
             for case in (errors_and_dry_runs_change_nothing, a_run_that_failed_midway_is_completed,

@@ -181,7 +181,7 @@ def links_lead_somewhere():
 
 
 def main():
-    counter = cases.Cases(only=sys.argv[1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, harness.Node(harness.NodeOptions(
             routes={"*": "[127.0.0.1]:9"}, node_extra=f'secrets_key_file: "{directory}/secrets.key"\n')) as node:
         tools.create_secrets_key(f"{directory}/secrets.key")

@@ -18,7 +18,7 @@ import harness
 import installed
 import netns
 import scripted_smtp
-from cases import expect, expect_equal
+from cases import Tier, expect, expect_equal
 
 PAGE = harness.ROOT / "docs/guides/rules.md"
 NUMBERS = itertools.count()
@@ -254,7 +254,8 @@ def main():
         for verb, reply in (("AUTH", "535 5.7.8 Authentication failed"), ("MAIL", "550 5.7.1 Account suspended"),
                             ("DOT", "550 5.4.5 Daily user sending limit exceeded"), ("DOT", "451 Unclear")):
             counter.run(f"a provider that answers {verb} with {reply}", a_refusing_provider, two, verb, reply)
-        counter.run_long("a provider that is silent", a_refusing_provider, two, "GREETING", scripted_smtp.SILENCE)
+        counter.run("a provider that is silent", a_refusing_provider, two, "GREETING", scripted_smtp.SILENCE,
+                    tier=Tier.SOAK)
         counter.run("a crash after the dot", a_dot_that_a_crash_left_unanswered_waits_for_the_first, two)
     return counter.finish()
 

@@ -5,7 +5,7 @@ guide.py), so a new text needs no new test.
 Each machine has a network namespace with the guide's address, and its own /etc/holdfast and
 /var/lib/holdfast; the rest of the world (guide_world.py) is the namespace of this process.
 
-  ops/dev run tests/e2e/guides/follow.py [GUIDE ...]
+  ops/dev run tests/e2e/guides/follow.py [--only GUIDE]
 """
 
 import re
@@ -52,10 +52,10 @@ def follow(counter, name):
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     netns.require()
     make_room()
-    for name in sys.argv[1:] or GUIDES:
+    for name in GUIDES:
         counter.run(f"{name}: from the first command to the last", follow, counter, name)
     return counter.finish()
 

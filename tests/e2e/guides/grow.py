@@ -269,7 +269,7 @@ class Growth:
 def follow_the_page(counter: cases.Cases) -> None:
     page = guide_module.Guide(PAGE.stem, {}, [], {}, PROMISES)
     hosts = {f"{name}.example.com": address for name, address in ADDRESSES.items()}
-    with guide_site.Place(hosts, page, World) as place:
+    with guide_site.Place(hosts, page, World) as place, counter.story():
         tools.must("ip", "addr", "add", "192.0.2.50/32", "dev", "lo")
         growth = Growth(place)
         steps = (("setup makes a node that sends", growth.the_first_node),
@@ -278,7 +278,6 @@ def follow_the_page(counter: cases.Cases) -> None:
                  ("two new nodes begin to vote together", growth.together_they_vote),
                  ("nothing was lost or refused", growth.nothing_was_lost_or_refused))
         try:
-            # Each needs those before it.
             if not all(counter.run(name, step) for name, step in steps):
                 print(f"--- {place.said()[-6000:]}", flush=True)
                 return
@@ -292,7 +291,7 @@ def follow_the_page(counter: cases.Cases) -> None:
 
 
 def main() -> int:
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     netns.require()
     guide_site.make_room()
     follow_the_page(counter)

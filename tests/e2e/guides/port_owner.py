@@ -181,8 +181,8 @@ def an_unsupervised_node_stores_a_change() -> None:
 
 def main() -> int:
     netns.require()
-    counter = cases.Cases()
-    with Site() as site:
+    counter = cases.from_arguments(__doc__)
+    with Site() as site, counter.story():
         counter.run("an unsupervised node stores a change", an_unsupervised_node_stores_a_change)
         for case in (an_unreachable_trusted_network_is_named, a_single_node_takes_the_file_of_a_cluster,
                      a_port_moves_without_adoption, sendmail_follows_the_port, a_new_name_suggests_a_rename,

@@ -233,7 +233,7 @@ def each_page_is_short_linked_and_followed() -> None:
 
 
 def main() -> int:
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     netns.require()
     guide_site.make_room()
     counter.run("each page is short, linked and followed", each_page_is_short_linked_and_followed)

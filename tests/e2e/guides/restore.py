@@ -163,8 +163,8 @@ def an_overwritten_key_is_named_with_its_remedy(site):
 def main():
     netns.require()
     tools.must("ip", "link", "set", "lo", "up")
-    counter = cases.Cases()
-    with contextlib.ExitStack() as stack:
+    counter = cases.from_arguments(__doc__)
+    with contextlib.ExitStack() as stack, counter.story():
         site = Site(stack)
         if counter.run("the first cluster", the_first_cluster, site):
             counter.run("wrong files change nothing", wrong_files_change_nothing, site)

@@ -222,8 +222,8 @@ def a_stopped_backup_mx_takes_no_new_domain() -> None:
 def main() -> int:
     netns.require()
     tools.must("ip", "link", "set", "lo", "up")
-    counter = cases.Cases()
-    with contextlib.ExitStack() as stack:
+    counter = cases.from_arguments(__doc__)
+    with contextlib.ExitStack() as stack, counter.story():
         machine = Machine(stack)
         for case in (machine.credentials_without_a_port_get_a_note, machine.what_cannot_work_changes_nothing,
                      machine.a_dry_run_changes_nothing, machine.a_killed_setup_is_repeated,

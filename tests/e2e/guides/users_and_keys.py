@@ -238,10 +238,10 @@ def new_keys(reader: Reader) -> None:
 
 
 def main() -> int:
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     netns.require()
     guide_site.make_room()
-    with guide_site.Place({"relay.example.com": RELAY}, make_world=World) as place:
+    with guide_site.Place({"relay.example.com": RELAY}, make_world=World) as place, counter.story():
         place.setup(SETUP)
         reader = Reader(place)
         for case in (a_user, programs_of_the_table, what_you_may_want, a_machine_without_password,

@@ -553,7 +553,7 @@ DISK_CASES = (
 
 
 def main():
-    counter = cases.Cases(only=sys.argv[1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     for name, function in CASES:
         counter.run(name, function)
     if small_disks_possible():

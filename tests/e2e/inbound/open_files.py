@@ -1,6 +1,6 @@
 """A node with a low limit on open files, and more idle SMTP clients than that limit.
 
-  ops/dev run tests/e2e/cluster/open_files.py [--only NAME]
+  ops/dev run tests/e2e/inbound/open_files.py [--only NAME]
 """
 
 import collections

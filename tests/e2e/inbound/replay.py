@@ -4,7 +4,7 @@ The client's view decides: it sends the final dot and reads nothing more, so tha
 to it. Then the node dies, or the connection, or the node never hears that the message was committed. And while the
 cluster asks about each message, a node whose disk is slow, or that is paused, keeps no other from accepting.
 
-  ops/dev run tests/e2e/cluster/replay.py [--only NAME]
+  ops/dev run tests/e2e/inbound/replay.py [--only NAME]
 """
 
 import asyncio
@@ -18,6 +18,7 @@ import cases
 import cluster_world
 import proxy
 import smtp_client
+from cases import Tier
 from faulty_cluster import FaultyCluster, SlowSyncs
 from resend import BODY_BYTES, PROBES, Offer, asks, copies, expect_copies, queued, send, send_async
 
@@ -205,7 +206,7 @@ def main():
     counter.run("nobody asks while all is well", lambda: alone(nobody_asks_while_all_is_well, steady_leaders=True))
     with proxy.Network() as network:
         counter.run("the outcome is unknown", lambda: alone(the_outcome_is_unknown, network, via=network.via))
-    counter.run_long("a disk is slow while the cluster asks", alone, a_disk_is_slow)
+    counter.run("a disk is slow while the cluster asks", alone, a_disk_is_slow, tier=Tier.SOAK)
     counter.run("a node is paused while the cluster asks", alone, a_node_is_paused)
     counter.run("the node dies, delivered", alone, the_node_dies, "user@one.test", True)
     counter.run("the node dies, queued", alone, the_node_dies, "defer@one.test", False)

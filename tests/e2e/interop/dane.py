@@ -378,7 +378,7 @@ def world_of_our_own() -> typing.Iterator[World]:
 
 
 def main() -> int:
-    counter = cases.Cases(sys.argv[1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     reason_not = signed_dns.available()
     if reason_not:
         counter.fail("DANE", reason_not)

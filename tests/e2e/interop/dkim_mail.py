@@ -14,6 +14,7 @@ import sys
 import tempfile
 from collections.abc import Iterator
 
+import cases
 import dkim
 
 import dkim_oracles
@@ -22,7 +23,7 @@ import emails
 import harness
 import scripted_smtp
 import sink as sink_module
-from cases import Cases, expect, expect_equal, wait_until
+from cases import expect, expect_equal, wait_until
 from emails import signature_of
 
 HEAD = "From: Anna <anna@shop.example>\r\nDate: Tue, 22 Dec 2026 18:00:00 +0000\r\nMessage-ID: <{0}@shop.example>\r\n" \
@@ -363,8 +364,7 @@ def a_refused_second_signature_waits_for_the_setting(at: World) -> None:
 
 
 def main() -> int:
-    only = sys.argv[1] if len(sys.argv) > 1 else None
-    counter = Cases(only)
+    counter = cases.from_arguments(__doc__)
     with world() as at:
         if not counter.run("first key", first_key, at):
             at.add("shop.example")  # The others need it.

@@ -4,7 +4,6 @@ none has a selector whose record nobody could see yet.
   ops/dev run tests/e2e/interop/dkim_rotation.py [--domains 2000 --wait 1]
 """
 
-import argparse
 import collections
 import contextlib
 import json
@@ -18,6 +17,7 @@ import threading
 import time
 from collections.abc import Iterator
 
+import cases
 import dkim
 
 import cluster as cluster_module
@@ -152,11 +152,11 @@ def all_domains_rotate(count: int, wait: float) -> str:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--domains", type=int, default=4)
     parser.add_argument("--wait", type=float, default=0.05, help="seconds between two messages of one client")
     given = parser.parse_args()
-    counter = Cases()
+    counter = Cases(given.only)
     counter.run("all domains rotate under load", all_domains_rotate, given.domains, given.wait)
     return counter.finish()
 

@@ -9,8 +9,9 @@ import subprocess
 import sys
 import tempfile
 
+import cases
 import dkim_oracles
-from cases import Cases, expect, expect_equal
+from cases import expect, expect_equal
 from harness import find_binary
 
 SEED = 6376
@@ -68,7 +69,7 @@ def changes_are_seen() -> None:
 
 
 def main() -> int:
-    counter = Cases()
+    counter = cases.from_arguments(__doc__)
     counter.run("messages of every shape", all_verify)
     counter.run("what is changed or added does not verify", changes_are_seen)
     return counter.finish()

@@ -20,13 +20,14 @@ import tempfile
 import time
 from collections.abc import Iterator
 
+import cases
 import cluster as cluster_module
 import emails
 import harness
 import netns
 import sink as sink_module
 import unpacked
-from cases import CaseFailed, Cases, expect, expect_equal, wait_until
+from cases import CaseFailed, expect, expect_equal, wait_until
 
 SECONDS = emails.SECONDS
 DOMAIN = "node1.test"  # That of the node whose file the spooler reads.
@@ -351,7 +352,7 @@ OTHERS = (refusals_have_their_exit_codes, cron_is_told_of_a_refusal_by_mail, man
 
 def main() -> int:
     netns.require()
-    counter = Cases(sys.argv[1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     prepare_machine()
     with world() as at:
         for case in PROGRAMS + OTHERS:

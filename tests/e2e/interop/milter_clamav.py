@@ -73,7 +73,7 @@ def the_signature_is_refused(node, _sink):
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp")))
         (folder / "database").mkdir()

@@ -117,7 +117,7 @@ def the_guides_primary_trusts_the_relay(world):
 
 
 def main():
-    counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     netns.require()
     with contextlib.ExitStack() as stack:
         world = World(stack)

@@ -322,7 +322,7 @@ def three_nodes(world):
 
 
 def main():
-    counter = cases.Cases(sys.argv[-1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     with contextlib.ExitStack() as stack:
         world = World(stack)
         for actions in ([], ["first add", "second add"], ["first insert", "second insert"], ["first change"],

@@ -12,13 +12,14 @@ import smtplib
 import sys
 from collections.abc import Callable
 
+import cases
 import dns_responder
 import emails
 import harness
 import postfix
 import sink as sink_module
 import tools
-from cases import Cases, expect, expect_equal, wait_until
+from cases import expect, expect_equal, wait_until
 
 TRUSTED, STRANGER = "127.0.0.1", "127.0.0.9"  # mynetworks are 127.0.0.0/29.
 SENDERS = ("anna@client.test", "news@shop.test", "")
@@ -146,12 +147,12 @@ def drains(old: postfix.Postfix, node: harness.Node, smart: sink_module.Sink) ->
 
 
 def main() -> int:
-    counter = Cases()
+    counter = cases.from_arguments(__doc__)
     reason = postfix.available()
     if reason:
         counter.fail("moving in", reason)
         return counter.finish()
-    with contextlib.ExitStack() as stack:
+    with contextlib.ExitStack() as stack, counter.story():
         sinks = {name: stack.enter_context(sink_module.Sink(sink_module.SinkOptions(defer_tries=1, late_seconds=0.01)))
                  for name in ("smart", "inside", "shop")}
         ports = {name: sink.port for name, sink in sinks.items()}

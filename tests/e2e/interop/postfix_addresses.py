@@ -7,7 +7,6 @@ addresses. A difference passes only if the import's report names it for that kin
   ops/dev run tests/e2e/interop/postfix_addresses.py [--count N] [--seed FIRST]
 """
 
-import argparse
 import collections
 import email
 import email.policy
@@ -16,6 +15,7 @@ import smtplib
 import sys
 from collections.abc import Callable
 
+import cases
 import harness
 import netns
 import postfix
@@ -151,11 +151,11 @@ def mostly_equal(totals: collections.Counter[str]) -> str:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--count", type=int, default=20, help="of draws")
     parser.add_argument("--seed", type=int, default=1, help="of the first draw")
     options = parser.parse_args()
-    counter = Cases()
+    counter = Cases(options.only)
     netns.require()
     with postfix_world.private_world({}) as world, scripted_smtp.Host("198.51.100.11") as hop:
         del world.settings["local_header_rewrite_clients"], world.settings["message_drop_headers"]

@@ -8,7 +8,6 @@ fixed.
   ops/dev run tests/e2e/interop/postfix_differential.py [--count N] [--seed FIRST]
 """
 
-import argparse
 import collections
 import contextlib
 import dataclasses
@@ -17,6 +16,7 @@ import re
 import smtplib
 import sys
 
+import cases
 import harness
 import netns
 import postfix
@@ -188,11 +188,11 @@ def says_enough(totals: collections.Counter[str]) -> str:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--count", type=int, default=30, help="of configurations")
     parser.add_argument("--seed", type=int, default=1, help="of the first configuration")
     options = parser.parse_args()
-    counter = Cases()
+    counter = Cases(options.only)
     reason = postfix.available()
     if reason:
         counter.fail("Postfix in a network namespace", reason)

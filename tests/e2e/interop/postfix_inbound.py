@@ -6,7 +6,6 @@ as docs/guides/from-postfix.md says. One more configuration has verification, LM
   ops/dev run tests/e2e/interop/postfix_inbound.py [--count N] [--seed FIRST]
 """
 
-import argparse
 import collections
 import contextlib
 import ipaddress
@@ -15,6 +14,7 @@ import re
 import smtplib
 import sys
 
+import cases
 import harness
 import netns
 import postfix
@@ -164,11 +164,11 @@ def verification_lmtp_and_smtputf8(world, node, domain, *options):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--count", type=int, default=20, help="of configurations")
     parser.add_argument("--seed", type=int, default=1, help="of the first configuration")
     options = parser.parse_args()
-    counter = Cases()
+    counter = Cases(options.only)
     netns.require()
     settings = harness.NodeOptions(listener_extra="roles: MX", node_extra='resolver { trust_anchor_file: "off" }')
     with postfix_world.private_world(ZONE) as world, harness.Node(settings) as node:

@@ -26,6 +26,7 @@ import relay_rules
 import renewal
 import senders
 import tls
+from cases import Tier
 
 WITH_SINK = (in_swaks, in_curl, in_msmtp, in_smtplib, in_smtp_source, out_aiosmtpd)
 ALONE = (out_postfix, out_exim, out_login, out_tokens, next_hop_without, conversion, tls, relay_rules, logins,
@@ -48,9 +49,9 @@ def run_with_sink(counter, module):
 
 
 def main():
-    counter = cases.Cases(only=sys.argv[1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     for module in (*WITH_SINK, *ALONE):
-        if counter.gate_omits(module not in FURTHER_PEERS, module.__name__):
+        if module in FURTHER_PEERS and not counter.includes(module.__name__, Tier.ALL):
             continue
         run = functools.partial(run_with_sink, module=module) if module in WITH_SINK else module.run
         attempt(counter, module.__name__, functools.partial(run, counter))

@@ -13,13 +13,14 @@ import sys
 import tempfile
 from collections.abc import Iterator
 
+import cases
 import emails
 import harness
 import postfix as postfix_module
 import scripted_smtp
 import smtp_auth
 import tools
-from cases import Cases, expect, expect_equal, is_listening, wait_until
+from cases import expect, expect_equal, is_listening, wait_until
 
 SENDER = "app@corp.example"
 POSTMASTER = "admin@far.example"
@@ -178,7 +179,7 @@ def spooler(node: harness.Node, text: str = "", environment: dict[str, str] | No
 
 
 def main() -> int:
-    counter = Cases(sys.argv[1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     with contextlib.ExitStack() as stack:
         their_hop, our_hop = stack.enter_context(next_hop()), stack.enter_context(next_hop())
         postfix = stack.enter_context(postfix_module.Postfix(their_hop.port, POSTFIX_SETTINGS))

@@ -7,7 +7,8 @@ import random
 import subprocess
 import sys
 
-from cases import Cases, expect
+import cases
+from cases import expect
 from harness import find_binary
 from spf_oracle import Zone, ask_pyspf
 
@@ -83,7 +84,7 @@ def same_verdicts() -> str:
 
 
 def main() -> int:
-    counter = Cases()
+    counter = cases.from_arguments(__doc__)
     counter.run("the same verdicts as pyspf", same_verdicts)
     return counter.finish()
 

@@ -10,6 +10,7 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator
 
+import cases
 import cluster as cluster_module
 import emails
 import exim
@@ -225,7 +226,7 @@ def run_relay(counter: Cases, at: World, name: str, reason: str,
 
 
 def main() -> int:
-    counter = Cases(sys.argv[1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     with world() as at:
         counter.run("nodemailer by all mechanisms", by_nodemailer, at)
         counter.run("what nodemailer says", what_nodemailer_says, at)

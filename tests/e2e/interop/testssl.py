@@ -9,10 +9,11 @@ import pathlib
 import sys
 import tempfile
 
+import cases
 import certs
 import harness
 import tools
-from cases import Cases, expect
+from cases import expect
 
 GRAVE = ("MEDIUM", "HIGH", "CRITICAL", "FATAL")  # WARN is about testssl.sh itself: a look that failed.
 OF_THE_CERTIFICATE = ("cert", "intermediate_cert", "chain_of_trust", "OCSP", "DNS_CAArecord")
@@ -33,7 +34,7 @@ def look(directory: str, port: int, *arguments: str) -> str:
 
 
 def main() -> int:
-    counter = Cases()
+    counter = cases.from_arguments(__doc__)
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory:
         certificate, key = certs.self_signed(directory)
         implicit = harness.free_port()

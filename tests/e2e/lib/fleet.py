@@ -1,6 +1,5 @@
 """Nodes on machines of their own (network namespaces), each with a supervisor, and an administrator's machine."""
 
-import argparse
 import contextlib
 import json
 import os
@@ -210,8 +209,7 @@ def offer(number, identity, recipient="user@one.test"):
 def main(about, prepare, *more_options, on_new_fleet=()):
     """`prepare(fleet, options)` forms the cluster and returns the cases, which take the fleet.
     A pair (case, reason) is skipped. The cases `on_new_fleet` follow a fault, and get a new cluster."""
-    parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only", metavar="PART", help="of a case's name")
+    parser = cases.make_parser(about)
     parser.add_argument("--verbose", action="store_true", help="print each command and its output")
     for name in more_options:
         parser.add_argument(name)

@@ -219,7 +219,7 @@ def after_a_crash_a_trial_ends_the_first_pause_and_the_postmaster_is_told(world)
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with contextlib.ExitStack() as stack:
+    with contextlib.ExitStack() as stack, counter.story():
         world = World(stack)
         for case in (unrecognized_words_are_compared_between_two_nodes,
                      a_blocklisted_node_pauses_only_its_address, a_refusal_in_the_greeting_moves_mail_too,

@@ -1,6 +1,6 @@
 """How mail ends without being delivered, and what is said about it: suppressed, expired, ended by people.
 
-  ops/dev run tests/e2e/cluster/endings.py [PART OF A CASE'S NAME]
+  ops/dev run tests/e2e/outbound/endings.py [PART OF A CASE'S NAME]
 """
 
 import sys

@@ -2,7 +2,7 @@
 
 The receiving server counts its connections, those that are idle too.
 
-  ops/dev run tests/e2e/cluster/limits.py [--only NAME]
+  ops/dev run tests/e2e/outbound/limits.py [--only NAME]
 """
 
 import sys

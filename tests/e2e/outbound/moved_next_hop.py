@@ -28,10 +28,10 @@ def deliver_after_a_failure(node, zone, port, address):
 
 
 def main():
-    counter, zone, port = cases.Cases(), {}, harness.free_port()
+    counter, zone, port = cases.from_arguments(__doc__), {}, harness.free_port()
     with dns_responder.Responder(zone, ttl=600) as dns, harness.Node(harness.NodeOptions(
             routes={"*": f"[{NAME}]:{port}"}, retry_waits=("1h",), expiry="1d",
-            node_extra=f'resolver {{ forwarders: "127.0.0.1:{dns.port}" }}')) as node:
+            node_extra=f'resolver {{ forwarders: "127.0.0.1:{dns.port}" }}')) as node, counter.story():
         node.start()
         counter.run("it appears after mail for it", deliver_after_a_failure, node, zone, port, scripted_smtp.FIRST)
         counter.run("it returns at another address", deliver_after_a_failure, node, zone, port, scripted_smtp.SECOND)

@@ -1,7 +1,7 @@
 """Many destinations behind one next hop: its limit is theirs together, it rests and comes back as one place, and what
 waits for it says so.
 
-  ops/dev run tests/e2e/cluster/next_hops.py [--only NAME]
+  ops/dev run tests/e2e/outbound/next_hops.py [--only NAME]
 """
 
 import asyncio

@@ -2,7 +2,7 @@
 
 Retries come after an hour here, so whatever arrives did so in the first attempt.
 
-  ops/dev run tests/e2e/cluster/next_hosts.py [PART OF A NAME]
+  ops/dev run tests/e2e/outbound/next_hosts.py [PART OF A NAME]
 """
 
 import dataclasses
@@ -237,7 +237,7 @@ CASES: tuple[tuple[str, typing.Callable[[Stage], typing.Optional[str]]], ...] = 
 
 
 def main() -> int:
-    counter = cases.Cases(only=sys.argv[1] if len(sys.argv) > 1 else None)
+    counter = cases.from_arguments(__doc__)
     with tempfile.TemporaryDirectory() as directory:
         world = World(pathlib.Path(directory))
         with dns_responder.Responder(world.answers()) as responder, world.back as back:

@@ -1,12 +1,11 @@
 """Three real nodes in network namespaces, one of which loses its outbound path, its resolver or its secrets key, or its
 link with one other node. Timeouts are the defaults, and mail that is deferred waits an hour.
 
-  ops/dev run tests/e2e/cluster/partial_failures.py [--only NAME] [--drop]
+  ops/dev run tests/e2e/outbound/partial_failures.py [--only NAME] [--drop]
 
 With --drop the firewall discards packets instead of rejecting them, which takes some minutes longer.
 """
 
-import argparse
 import concurrent.futures
 import contextlib
 import itertools
@@ -30,6 +29,7 @@ import netns
 import sink as sink_module
 import smtp_client
 import tools
+from cases import Tier
 
 KEY_FILE = "secrets.key"
 CLOSED_PORT = 9
@@ -317,20 +317,19 @@ def on_own_cluster(case: Callable[[World], str | None], links: netns.Links, drop
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only")
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--drop", action="store_true")
     arguments = parser.parse_args()
     netns.require()
     counter = cases.Cases(arguments.only)
-    in_gate = (a_node_without_port_25_hands_over, a_node_without_a_resolver_hands_over, all_accept_with_one_link_cut)
+    in_ci = (a_node_without_port_25_hands_over, a_node_without_a_resolver_hands_over, all_accept_with_one_link_cut)
     with netns.Links() as links:
         for case in (a_receiver_that_is_down_for_all_moves_nothing, a_node_without_port_25_hands_over,
                      a_node_without_a_resolver_hands_over, a_node_without_the_secrets_key_hands_over,
                      all_accept_with_one_link_cut, all_accept_while_one_node_cannot_connect_to_another,
                      mail_is_accepted_while_all_groups_move):
-            counter.run_if(case in in_gate, case.__name__.replace("_", " "), on_own_cluster, case, links,
-                           arguments.drop)
+            counter.run(case.__name__.replace("_", " "), on_own_cluster, case, links, arguments.drop,
+                        tier=Tier.CI if case in in_ci else Tier.ALL)
     return counter.finish()
 
 

@@ -1,7 +1,7 @@
 """Nothing is attempted at a paused destination before the end: not mail that comes later, not by another node, not
 after restarts. And then all of it goes.
 
-  ops/dev run tests/e2e/cluster/pauses.py [--only NAME]
+  ops/dev run tests/e2e/outbound/pauses.py [--only NAME]
 """
 
 import sys

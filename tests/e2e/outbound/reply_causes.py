@@ -142,7 +142,7 @@ def main():
         if FIELD_MANUAL.exists():
             counter.run("the SMTP Field Manual", field_manual, world)
         else:
-            print("skipped: the SMTP Field Manual is not available; see `ops/dev test --oracle`")
+            counter.skip("the SMTP Field Manual", "it needs `ops/dev test --all --oracle DIR`")
         counter.run("reply rules set the cause", rules_set_the_cause, world)
     return counter.finish()
 

@@ -1,6 +1,6 @@
 """Where mail goes, and who we are: MX records, resolv.conf and the hosts file of a machine that is the test's own.
 
-  ops/dev run tests/e2e/cluster/routing.py [--only NAME]
+  ops/dev run tests/e2e/outbound/routing.py [--only NAME]
 
 It runs in network and mount namespaces, so that name servers have port 53, mail servers port 25 and public addresses,
 and the system's files be others; nothing of the machine changes, and nothing leaves it.

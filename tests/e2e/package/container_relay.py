@@ -230,7 +230,7 @@ def memory_bounds_the_compilers_of_the_image_build(relay):
 def main():
     counter = cases.from_arguments(__doc__)
     netns.require()
-    with contextlib.ExitStack() as stack:
+    with contextlib.ExitStack() as stack, counter.story():
         relay = Relay(stack)
         for case in (wrong_variables_are_named_and_change_nothing, exactly_the_forwarding_addresses_are_removed,
                      a_network_is_trusted_without_its_gateway, the_sender_is_rewritten_and_mail_is_redirected,

@@ -10,7 +10,6 @@ The system and its build stay in ~/.cache/holdfast-debian13, so a repeated run c
 Delete that directory to start from a minimal system.
 """
 
-import argparse
 import functools
 import os
 import pathlib
@@ -139,13 +138,13 @@ class Trial:
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="ops/dev soak debian13", description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__, prog="ops/dev soak debian13")
     parser.add_argument("parts", nargs="*", metavar="PART", help="default: all")
-    parts = parser.parse_args().parts or PARTS
+    options = parser.parse_args()
+    parts = options.parts or PARTS
     if unknown := [part for part in parts if part not in PARTS]:
         parser.error(f"there is no part '{unknown[0]}'; choose from {', '.join(PARTS)}")
-    counter = cases.Cases()
+    counter = cases.Cases(options.only)
     if os.geteuid() != 0 or not pathlib.Path("/etc/debian_version").read_text().startswith("12."):
         counter.skip("Debian 13", "it needs root on Debian 12")
         return counter.finish()

@@ -31,7 +31,7 @@ import netns
 import relocatable
 import sendmail_package
 import sink as sink_module
-from cases import expect, expect_equal, wait_until
+from cases import Tier, expect, expect_equal, wait_until
 from clean_tree import ROOT as TREE
 from installed_relay import PROGRAMS, SECONDS, must, relay, running, write_settings
 
@@ -303,7 +303,7 @@ def archive_is_complete(installed: Installed) -> None:
 def main() -> int:
     netns.require()
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    counter = cases.Cases(" ".join(sys.argv[1:]))
+    counter = cases.from_arguments(__doc__)
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
         counter.run("ops/dev install, and a relay beside the clone", ops_dev_install_makes_one_too, pathlib.Path(name))
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
@@ -313,14 +313,15 @@ def main() -> int:
             counter.fail("the package is built", str(error))
             return counter.finish()
         counter.run("the archive loads its own libraries, and runs the demo", archive_is_complete, installed)
-        counter.run_if(False, "all files have checksums, and the time of the sources", installed.checksums_and_times)
-        for case in (installed.lintian_finds_nothing, installed.dpkg_installs_it,
-                     installed.setup_leads_to_a_relayed_message,
-                     installed.it_relays_and_an_upgrade_leaves_it_alone, installed.needrestart_leaves_it_alone,
-                     installed.mail_of_its_machine_comes_by_sendmail,
-                     installed.another_mail_server_takes_sendmails_place, installed.purge_keeps_the_queue):
-            counter.run_if(case != installed.lintian_finds_nothing,
-                           "Debian package: " + case.__name__.replace("_", " "), case)
+        counter.run("all files have checksums, and the time of the sources", installed.checksums_and_times,
+                    tier=Tier.ALL)
+        counter.run("Debian package: lintian finds nothing", installed.lintian_finds_nothing, tier=Tier.ALL)
+        with counter.story():
+            for case in (installed.dpkg_installs_it, installed.setup_leads_to_a_relayed_message,
+                         installed.it_relays_and_an_upgrade_leaves_it_alone, installed.needrestart_leaves_it_alone,
+                         installed.mail_of_its_machine_comes_by_sendmail,
+                         installed.another_mail_server_takes_sendmails_place, installed.purge_keeps_the_queue):
+                counter.run("Debian package: " + case.__name__.replace("_", " "), case)
     return counter.finish()
 
 

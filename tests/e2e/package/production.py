@@ -6,7 +6,6 @@ follows docs/guides/change-cluster.md; it comes last, because it changes the net
 The systems have no apt source, so the package's dependencies are part of their image. It needs root.
 """
 
-import argparse
 import contextlib
 import email
 import email.policy
@@ -282,12 +281,11 @@ def system_for(package: pathlib.Path) -> pathlib.Path:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="ops/dev soak install", description=__doc__)
+    parser = cases.make_parser(__doc__, prog="ops/dev soak install")
     parser.add_argument("--package", type=pathlib.Path, metavar="FILE",
                         help="with holdfast-sendmail beside it; default: pack the built programs")
     parser.add_argument("--system", type=pathlib.Path, metavar="TAR", help="the machines' image; default: build one")
     parser.add_argument("--keep", action="store_true", help="keep the last or the failed job's machines until Ctrl-C")
-    parser.add_argument("--only", metavar="PART", default="", help="of a job's name")
     parser.add_argument("--out", type=pathlib.Path, default=harness.ROOT / "build/install", metavar="DIR",
                         help="for the transcripts; default: build/install")
     options = parser.parse_args()
@@ -300,12 +298,14 @@ def main() -> int:
         sys.argv += ["--package", str(package), "--system", str(options.system or system_for(package))]
     netns.require()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    counter = cases.Cases()
+    counter = cases.Cases(options.only)
     with tempfile.TemporaryDirectory(prefix="holdfast-") as folder, contextlib.ExitStack() as stack:
         site = Site(stack, pathlib.Path(folder), options.system, options.package)
-        for role in (*COMMANDS_MAX, "One node", "Self-repair", "Behind NAT"):
-            if options.only.lower() in role.lower() and not run_job(counter, site, role, options.out) and options.keep:
-                break
+        roles = [*COMMANDS_MAX, "One node", "Self-repair", "Behind NAT"]
+        for role in [role for role in roles if counter.only.partition(":")[0].lower() in role.lower()] or roles:
+            with counter.story():
+                if not run_job(counter, site, role, options.out) and options.keep:
+                    break
         print(f"The transcripts are in {options.out}", flush=True)
         if options.keep:
             for name, machine in site.machines.items():

@@ -90,10 +90,10 @@ class Trial:
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     with scripted_smtp.Host() as first, scripted_smtp.Host() as second, bulk_world.World(nodes=3, policy=(
             f'{RULES}routes {{ destination: "far.example" next_hop: "{first.hop}" '
-            f'fallback {{ next_hop: "{second.hop}" }} }}'), steady_leaders=False) as world:
+            f'fallback {{ next_hop: "{second.hop}" }} }}'), steady_leaders=False) as world, counter.story():
         trial = Trial(world, first, second)
         if not all(counter.run(case.__name__.replace("_", " "), case) for case in (
                 trial.before_the_switch, trial.while_the_fallback_is_in_use, trial.the_survivors_return_to_the_first)):

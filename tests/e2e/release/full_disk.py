@@ -50,7 +50,7 @@ def fill_completely(world):
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     with World(nodes=3, policy=features.POLICY, disk_reserve_bytes=disks.RESERVE_BYTES, steady_leaders=False) as world:
         features.configure(world)
         features.receive(world)

@@ -79,9 +79,9 @@ def dead_letters_survive_a_start_without_space(world):
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     with small_disks.World(nodes=3, policy=POLICY, disk_reserve_bytes=disks.RESERVE_BYTES,
-                           steady_leaders=False) as world:
+                           steady_leaders=False) as world, counter.story():
         for case in (unreported_mail_is_evicted_last, an_eviction_is_reported,
                      mail_that_fails_on_full_disks_is_reported, dead_letters_survive_a_start_without_space):
             counter.run(case.__name__.replace("_", " "), case, world)

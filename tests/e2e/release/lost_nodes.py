@@ -66,8 +66,8 @@ def show_backup(world, _):
 
 
 def main():
-    counter = cases.Cases()
-    with bulk_world.World(nodes=3, policy=features.POLICY, steady_leaders=False) as world:
+    counter = cases.from_arguments(__doc__)
+    with bulk_world.World(nodes=3, policy=features.POLICY, steady_leaders=False) as world, counter.story():
         features.configure(world)
         features.receive(world)
         unfinished = features.Mailing(world, "person", 600)

@@ -121,8 +121,8 @@ class Trial:
 
 
 def main():
-    counter = cases.Cases()
-    with contextlib.ExitStack() as stack:
+    counter = cases.from_arguments(__doc__)
+    with contextlib.ExitStack() as stack, counter.story():
         trial = Trial(stack)
         if not all(counter.run(stage, getattr(trial, stage)) for stage in STAGES):
             trial.cluster.print_logs()

@@ -34,10 +34,10 @@ def a_rebuild_during_a_mailing(world):
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     with bulk_world.World(nodes=3, policy=features.POLICY.replace("100/1s", "6/1s"),
                           environment={"HOLDFAST_SUPERVISED": "1"}, steady_leaders=False) as world:
-        if not counter.run("a rebuild during a mailing", a_rebuild_during_a_mailing, world):
+        if counter.run("a rebuild during a mailing", a_rebuild_during_a_mailing, world) is False:
             world.cluster.print_logs()
     return counter.finish()
 

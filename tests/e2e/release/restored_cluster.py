@@ -93,9 +93,9 @@ class Trial:
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     netns.require()
-    with installed_world.World(3, POLICY) as world, reports_world.Receiver() as receiver:
+    with installed_world.World(3, POLICY) as world, reports_world.Receiver() as receiver, counter.story():
         trial = Trial(world, receiver)
         if counter.run("restore", trial.restore):
             counter.run("nothing differs", trial.nothing_differs)

@@ -7,7 +7,6 @@ is downgraded once, and the feature level is raised. Every message must arrive o
   ops/dev run tests/e2e/release/upgrade_from_setup.py [--old DIR]
 """
 
-import argparse
 import collections
 import contextlib
 import datetime
@@ -219,13 +218,14 @@ class World:
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = cases.make_parser(__doc__)
     parser.add_argument("--old", type=pathlib.Path, metavar="DIR",
                         help=f"has the programs of {RELEASE}, as build/bin does; by default they are built")
-    old = parser.parse_args().old or released.programs(RELEASE)
+    options = parser.parse_args()
+    old = options.old or released.programs(RELEASE)
     netns.require()
-    counter = cases.Cases()
-    with contextlib.ExitStack() as stack:
+    counter = cases.Cases(options.only)
+    with contextlib.ExitStack() as stack, counter.story():
         world = World(stack, old.absolute())
         steps = [(f"{RELEASE} sets up three nodes, with rules, a fallback and a pool", world.set_up),
                  ("node 3 rebuilds its store", world.rebuild),

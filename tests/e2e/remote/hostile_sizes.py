@@ -1,10 +1,9 @@
 """Requests and files that are small enough to be read, and costly to use, on a node and a CLI with little memory.
 
-CI sends the kinds that once ended a node. --all sends each pattern in each text field of each method, and prints the
-most expensive refusals.
+CI sends the kinds that once ended a node. The last case sends each pattern in each text field of each method, and
+prints the most expensive refusals.
 """
 
-import argparse
 import contextlib
 import http.client
 import json
@@ -22,7 +21,7 @@ import cases
 import connect_client
 import harness
 import tools
-from cases import expect, expect_equal
+from cases import Tier, expect, expect_equal
 
 MEMORY_BYTES_MAX = 512 << 20
 SIZE = 16_000_000
@@ -214,17 +213,14 @@ def the_node_stayed_within_its_memory(node):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--all", action="store_true")
-    every_field = [each_pattern_in_each_text_field] if parser.parse_args().all else []
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     with Node() as node:
         node.prepare()
         for case in (every_method_counts_before_it_parses, a_wide_row_is_refused, a_costly_template_is_refused,
                      an_import_names_the_limit_of_recipients, the_cli_refuses_large_files_with_little_memory,
-                     open_reflection_streams_do_not_keep_their_requests, the_node_stayed_within_its_memory,
-                     *every_field):
+                     open_reflection_streams_do_not_keep_their_requests, the_node_stayed_within_its_memory):
             counter.run(case.__name__.replace("_", " "), case, node)
+        counter.run("each pattern in each text field", each_pattern_in_each_text_field, node, tier=Tier.SOAK)
     return counter.finish()
 
 

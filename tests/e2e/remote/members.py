@@ -218,8 +218,8 @@ def a_bundle_is_checked_first_and_ends_with_doctor(site: Site) -> None:
 
 def main() -> int:
     netns.require()
-    counter = cases.Cases()
-    with contextlib.ExitStack() as stack:
+    counter = cases.from_arguments(__doc__)
+    with contextlib.ExitStack() as stack, counter.story():
         site = Site(stack)
         for case in (a_single_node_moves_its_port, grow_checks_all_machines_first, the_installation_can_be_repeated,
                      setup_works_on_any_member, any_member_moves_the_primary_of_a_backup_mx,

@@ -202,8 +202,8 @@ def a_running_node_is_replaced(site: Site) -> None:
 
 def main() -> int:
     netns.require()
-    counter = cases.Cases()
-    with contextlib.ExitStack() as stack:
+    counter = cases.from_arguments(__doc__)
+    with contextlib.ExitStack() as stack, counter.story():
         site = Site(stack)
         for case in (the_first_node_starts, mistakes_change_nothing, grow_resumes_after_kills,
                      the_ca_moves_to_the_workstation, the_first_node_is_replaced, a_bad_key_does_not_clear_the_expiry,

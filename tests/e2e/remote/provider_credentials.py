@@ -1,10 +1,9 @@
 """No credential for a provider leaves the cluster, however its use fails.
 
-Every credential contains MARKER, and the providers quote what they are sent. With --written-by, an earlier release's
+Every credential contains MARKER, and the providers quote what they are sent. With `--release 0.5.0`, that release's
 node suffers the failures, and the current one then serves what it has stored.
 """
 
-import argparse
 import base64
 import contextlib
 import http.server
@@ -19,6 +18,7 @@ import admin_protos
 import cases
 import certs
 import connect_client
+import released
 import scripted_smtp
 from bulk_world import SECONDS, SENDER, World
 from cases import expect, expect_equal, wait_until
@@ -246,12 +246,12 @@ def doctor_advises_a_secret_for_the_user_name(site, _):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--only", metavar="PART", help="of a case's name")
-    parser.add_argument("--written-by", metavar="HOLDFASTD", help="the program of 0.5.0; see ops/lib/nodes/released.py")
+    parser = cases.make_parser(__doc__)
+    parser.add_argument("--release", choices=["0.5.0"])
     options = parser.parse_args()
     counter = cases.Cases(options.only)
-    chosen = [a_releases_reasons_are_masked] if options.written_by else [
+    written_by = options.release and f"{released.programs(options.release)}/node/holdfastd"
+    chosen = [a_releases_reasons_are_masked] if written_by else [
         no_failure_shows_a_credential, stored_reasons_are_masked, doctor_advises_a_secret_for_the_user_name]
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
         folder = pathlib.Path(name)
@@ -259,7 +259,7 @@ def main():
 
         def run(case):
             with contextlib.ExitStack() as stack:
-                return case(Site(stack, folder, options.written_by), methods)
+                return case(Site(stack, folder, written_by), methods)
         for case in chosen:
             counter.run(case.__name__.replace("_", " "), run, case)
     return counter.finish()

@@ -247,7 +247,8 @@ def run_story(counter: cases.Cases, *steps: tuple[str, Callable[[World], None]])
             for number, name in [*enumerate([*HOSTS, "node4.test"], 1), (3, SHARED), (4, LATE)]}
     with tempfile.TemporaryDirectory() as temporary, dns_responder.Responder(zone) as responder:
         folder, dns = pathlib.Path(temporary), f"127.0.0.1:{responder.port}"
-        with Nodes(folder / "secrets.key") as cluster, pebble.Pebble(folder, cluster.challenge_port, dns) as ca:
+        with Nodes(folder / "secrets.key") as cluster, pebble.Pebble(folder, cluster.challenge_port, dns) as ca, \
+                counter.story():
             cluster.nodes[0].cli("secret", "key", "create", "--file", str(folder / "secrets.key"))
             cluster.start()
             world = World(folder, cluster, ca, acme_proxy.Proxy(*certs.self_signed(folder)), dns)
@@ -259,7 +260,7 @@ def run_story(counter: cases.Cases, *steps: tuple[str, Callable[[World], None]])
 
 
 def main():
-    counter = cases.Cases()
+    counter = cases.from_arguments(__doc__)
     run_story(counter,
               ("settings that cannot work are refused", bad_settings),
               ("a bad name, and a leader that cannot reach the CA, block no other name", first_orders),

@@ -1,7 +1,7 @@
 """What others see of a domain, and what its owner has to publish: whoever pastes the advice of `holdfast domain check`
 into the zone has no problem left. And a DKIM key signs when all name servers of the zone have its record.
 
-  ops/dev run tests/e2e/cluster/domains.py [--only NAME]
+  ops/dev run tests/e2e/security/domains.py [--only NAME]
 
 It runs in a network namespace, so that name servers have port 53 and nodes public addresses; nothing leaves it.
 """

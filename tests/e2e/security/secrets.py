@@ -1,6 +1,6 @@
 """The cluster's secrets: every node can use them, nobody can read them.
 
-  ops/dev run tests/e2e/cluster/secrets.py [--only NAME]
+  ops/dev run tests/e2e/security/secrets.py [--only NAME]
 """
 
 import pathlib
@@ -152,7 +152,7 @@ def what_is_no_secret_is_refused(cluster: cluster_module.Cluster) -> str:
 def main() -> int:
     counter = cases.from_arguments(__doc__)
     options = harness.NodeOptions(node_extra=f'secrets_key_file: "{KEY_FILE}"\n')
-    with cluster_module.Cluster(3, options) as cluster:
+    with cluster_module.Cluster(3, options) as cluster, counter.story():
         cluster.start()
         counter.run("without a key nothing is stored", without_a_key_nothing_is_stored, cluster)
         counter.run("every node has what one was told", every_node_has_what_one_was_told, cluster)

@@ -1,6 +1,6 @@
 """Certificates that the cluster stores: one import serves SMTP, the API and the console of three nodes.
 
-  ops/dev run tests/e2e/cluster/stored_certificates.py
+  ops/dev run tests/e2e/security/stored_certificates.py
 """
 
 import logging
@@ -223,7 +223,7 @@ class Trial:
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with tempfile.TemporaryDirectory(prefix="holdfast-") as folder, Cluster(3, OPTIONS) as cluster:
+    with tempfile.TemporaryDirectory(prefix="holdfast-") as folder, Cluster(3, OPTIONS) as cluster, counter.story():
         trial = Trial(cluster, pathlib.Path(folder))
         trial.first.cli("secret", "key", "create", "--file", str(trial.first.key))
         shutil.copy(trial.first.key, cluster.nodes[1].key)

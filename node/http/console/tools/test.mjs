@@ -14,7 +14,10 @@ const { outputFiles } = await build({
   loader: { ".css": "empty", ".svg": "empty" },
   write: false,
 });
-const { status, stdout } = spawnSync(process.execPath, ["--test-reporter=tap"], {
+// From `ops/dev test --only`.
+const only = (process.env.HOLDFAST_ONLY ?? "").replace(/[^\w ]/g, ".");
+const flags = ["--test-reporter=tap", ...(only ? [`--test-name-pattern=/${only}/i`] : [])];
+const { status, stdout } = spawnSync(process.execPath, flags, {
   input: outputFiles[0]?.contents,
   stdio: ["pipe", "pipe", "inherit"],
   encoding: "utf8",

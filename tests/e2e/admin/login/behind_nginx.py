@@ -177,7 +177,7 @@ def main():
     netns.require()
     with installed.Site() as machines:
         site = Site(machines)
-        with site.nginx():
+        with site.nginx(), counter.story():
             for case in (the_first_account_needs_the_key_on_all_nodes, single_sign_on_needs_the_secret_and_an_account,
                          all_nodes_refuse_a_used_code_and_a_removed_account, sessions_and_logins_outlive_the_quorum,
                          accounts_survive_a_recovery):
