@@ -119,6 +119,10 @@ nav:
       - Architecture: source/ARCHITECTURE.md
       - Dependencies: dependencies.md
       - Contributing: source/CONTRIBUTING.md
+      - Building: development/building.md
+      - Testing: development/tests.md
+      - Style and reviews: development/style.md
+      - Making a release: development/release.md
   - Source directories:
       - raft: source/raft/README.md
       - queue: source/queue/README.md

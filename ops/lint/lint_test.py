@@ -16,6 +16,7 @@ from cases import expect_equal
 from error_texts import check_error_texts
 from functions import check_functions
 from python_imports import check_imports
+from test_tiers import Target
 from tidy import check_order, read_layers
 
 SIGNATURE = ["// Why.", "std::map<int, Result> Maker::Make(const std::string& text,", "        int number) {"]
@@ -247,6 +248,13 @@ def every_script_has_a_tier_and_only() -> None:
                  "scripts with findings")
 
 
+def pages_name_tests_that_exist() -> None:
+    targets = [Target("//node/a/b:b_test"), Target("//tests/e2e/a:c_test")]
+    table = "| `ops/dev test ...` | covers |\n| --- | --- |\n| `a/c gone` | text |\n"
+    for text, count in (("`ops/dev test a`", 0), ("`ops/dev test a/c --only x`", 1), (f"`ops/dev test a`\n{table}", 1)):
+        expect_equal(len(list(test_scripts.page_findings("node/a/README.md", text, targets))), count, text)
+
+
 def main() -> int:
     counter = cases.from_arguments(__doc__)
     for function in (wrapped_signatures_are_measured, the_list_of_long_functions_only_shrinks, old_files_may_move,
@@ -259,7 +267,7 @@ def main() -> int:
                      file_local_names_are_unique_in_a_unit, a_file_local_function_may_not_hide_a_shared_one,
                      missing_dependencies_are_written_in_order, labels_are_short,
                      tests_import_only_libraries, only_hints_for_the_cli_name_commands,
-                     every_script_has_a_tier_and_only):
+                     every_script_has_a_tier_and_only, pages_name_tests_that_exist):
         counter.run(function.__name__.replace("_", " "), function)
     return counter.finish()
 

@@ -130,7 +130,7 @@ class Cases:
             print(*(f"other {name}" for name in self._unselected), "0 passed, 0 failed", sep="\n", flush=True)
             return 0
         if self.failed and self._unselected:
-            print("If a case needs one that --only has left out, put both into Cases.story().")
+            print("note: --only has left out other cases. A case that needs earlier ones belongs in Cases.story().")
         print(f"{self.passed} passed, {self.failed} failed", flush=True)
         return 1 if self.failed or not (self.passed or self.skipped) else 0
 

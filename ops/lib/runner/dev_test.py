@@ -131,6 +131,19 @@ def help_installs_and_builds_nothing():
         expect(code == 0 and re.match(r"usage: |python .* --help\n$", said), f"{command}: {said}")
 
 
+def the_full_help_has_every_command():
+    commands = re.search(r"^  case \$command in\n(.*)", (harness.ROOT / "ops/dev").read_text(), re.S | re.M)[1]
+    names = set(re.findall(r"[a-z]+", " ".join(re.findall(r"^    ([a-z][a-z |]*)\)", commands, re.M))))
+    short, full = (re.findall(r"^  ([a-z]+) ", dev(DEBIAN, "help", *more)[1], re.M) for more in ([], ["--all"]))
+    expect(len(short) <= 12 and len(names) > 20, f"{short} of {names}")
+    expect_equal(set(full), names, "the commands of help --all")
+
+
+def the_list_of_tests_is_shown_on_a_terminal():
+    _, said = dev(DEBIAN, "test", "--list", terminal=True, python="echo ci outbound/pauses")
+    expect("ci outbound/pauses\n" in said, said)
+
+
 def little_memory_means_one_job():
     awk = 'case $2 in /proc/meminfo) echo MemAvailable: 4194304 | /usr/bin/awk "$1" ;; *) /usr/bin/awk "$@" ;; esac'
     _, said = dev(DEBIAN, "build", awk=awk, nproc="echo 8", bazel="cat build/jobs.bazelrc")
@@ -159,7 +172,8 @@ def main():
     for case in (other_systems_are_told_what_is_missing, apt_decides_among_alternatives, postfix_is_only_unpacked,
                  locks_are_waited_for, an_interrupted_installation_is_completed, a_terminal_shows_progress,
                  a_prebuilt_demo_needs_no_setup, help_installs_and_builds_nothing, little_memory_means_one_job,
-                 without_the_registry_only_a_build_goes_on, what_ships_is_optimized):
+                 without_the_registry_only_a_build_goes_on, what_ships_is_optimized, the_full_help_has_every_command,
+                 the_list_of_tests_is_shown_on_a_terminal):
         counter.run(case.__name__.replace("_", " "), case)
     providers = subprocess.getoutput("LC_ALL=C apt-cache showpkg mail-transport-agent").partition("Reverse Provides")[2]
     servers = set(re.findall(r"^\w\S+", providers, re.M))

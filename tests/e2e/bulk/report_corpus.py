@@ -120,7 +120,7 @@ def complaints(world):
 def main():
     counter = cases.from_arguments(__doc__)
     if not CORPUS.is_dir():
-        counter.skip("the corpus set-of-emails", "it needs `ops/dev test --extended --oracle DIR`")
+        counter.skip("the corpus set-of-emails", "it needs `ops/dev test --all --oracle DIR`")
         return counter.finish()
     with bulk_world.World(policy=reports.STREAM) as world:
         counter.run("bounces agree with Sisimai", bounces, world)
