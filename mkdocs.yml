@@ -121,6 +121,7 @@ nav:
       - Contributing: source/CONTRIBUTING.md
       - Building: development/building.md
       - Testing: development/tests.md
+      - Checklists: development/checklists.md
       - Style and reviews: development/style.md
       - Making a release: development/release.md
   - Source directories:
