@@ -125,8 +125,10 @@ nav:
       - Style and reviews: development/style.md
       - Making a release: development/release.md
   - Source directories:
+      - proto: source/proto/README.md
       - raft: source/raft/README.md
       - queue: source/queue/README.md
+      - smtp: source/smtp/README.md
       - node/common: source/node/common/README.md
       - node/config: source/node/config/README.md
       - node/lists: source/node/lists/README.md
@@ -141,6 +143,7 @@ nav:
       - node/http: source/node/http/README.md
       - node/http/console: source/node/http/console/README.md
       - node/admin: source/node/admin/README.md
+      - ops: source/ops/README.md
       - tests: source/tests/README.md
       - tests/raft/core: source/tests/raft/core/README.md
       - tests/sim: source/tests/sim/README.md
