@@ -24,7 +24,7 @@ import libraries
 import manual
 
 ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
-DOCUMENTS = ("*.md", "docs/**/*.md", "docs/*.png", "docs/*.svg", "node/*/README.md", "tests/README.md",
+DOCUMENTS = ("*.md", "docs/**/*.md", "docs/*.png", "docs/*.svg", "*/README.md", "node/*/README.md", "ops/cli/README.md",
              "proto/config.proto")
 PROGRAMS = {"bin/holdfast": "ops/cli/holdfast", "sbin/holdfastd": "node/holdfastd"}
 SENDMAIL = {"sbin/sendmail": "ops/sendmail/sendmail", "lib/holdfast/mail-keeper": "ops/sendmail/mail-keeper"}
