@@ -5,7 +5,7 @@ import re
 from harness import ROOT
 
 PAGE = "docs/guides/refused-mail.md"
-SOURCE = "node/outbound/reputation/outcome_rules.cc"
+SOURCE = "node/outbound/outcomes/outcome_rules.cc"
 HEADER = "| Rule | Applies if | The mail is |\n| --- | --- | --- |\n"
 
 

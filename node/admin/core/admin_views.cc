@@ -4,7 +4,7 @@
 
 #include "base/text.h"
 #include "node/outbound/bounce/expiry.h"
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 #include "node/security/auth/users.h"
 #include "queue/dsn/explain.h"
 #include "queue/state/dead_letters.h"

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "node/admin/core/problem_kinds.h"
 #include "node/common/cluster_health.h"
-#include "node/outbound/reputation/pause_store.h"
+#include "node/outbound/outcomes/pause_store.h"
 #include "node/replication/control/pauses.h"
 #include "node/security/auth/users.h"
 #include "proto/admin.pb.h"

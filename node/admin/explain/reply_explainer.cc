@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "node/outbound/bounce/bounce_class.h"
 #include "node/outbound/delivery/reply_rules.h"
-#include "node/outbound/reputation/first_attempt.h"
+#include "node/outbound/outcomes/first_attempt.h"
 #include "smtp/client/answer.h"
 #include "smtp/client/refusal.h"
 #include "smtp/protocol/address.h"

@@ -17,7 +17,7 @@
 #include "node/admin/explain/rule_explainer.h"
 #include "node/common/error_detail.h"
 #include "node/outbound/delivery/mail_trust.h"
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 #include "node/replication/env/node_health.h"
 #include "node/replication/peers/member_ports.h"
 #include "proto/explain.grpc.pb.h"

@@ -6,7 +6,7 @@
 #include "node/backup_mx/hosted/hosted_tables.h"
 #include "node/backup_mx/outage/outage_status.h"
 #include "node/outbound/delivery/failure_classes.h"
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 
 namespace holdfast::node {
 namespace {

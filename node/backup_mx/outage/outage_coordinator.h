@@ -25,7 +25,7 @@
 #include "node/backup_mx/outage/outage_status.h"
 #include "node/backup_mx/outage/primary_monitor.h"
 #include "node/outbound/delivery/primary_probe.h"
-#include "node/outbound/reputation/pause_store.h"
+#include "node/outbound/outcomes/pause_store.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/env/node_env.h"

@@ -25,7 +25,7 @@
 #include "node/backup_mx/outage/waiting_totals.h"
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/limits/next_hops.h"
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 #include "queue/queue_view.h"
 #include "queue/schedule/attempt_permits.h"
 #include "queue/state/events.h"

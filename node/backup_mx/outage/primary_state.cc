@@ -4,7 +4,7 @@
 
 #include "base/text.h"
 #include "node/outbound/delivery/failure_classes.h"
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 #include "proto/outage_rows.pb.h"
 #include "smtp/protocol/reply.h"
 

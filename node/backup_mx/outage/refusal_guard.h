@@ -16,7 +16,7 @@
 
 #include "node/backup_mx/outage/primary_state.h"
 #include "node/outbound/delivery/attempt.h"
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 #include "proto/queue_rows.pb.h"
 
 namespace holdfast::node {

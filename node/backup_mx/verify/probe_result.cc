@@ -2,7 +2,7 @@
 
 #include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/delivery/primary_probe.h"
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {

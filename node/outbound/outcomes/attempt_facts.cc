@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/attempt_facts.h"
+#include "node/outbound/outcomes/attempt_facts.h"
 
 #include "node/outbound/delivery/reply_rules.h"
 

@@ -1,4 +1,4 @@
-// node/outbound/reputation/attempt_facts.h
+// node/outbound/outcomes/attempt_facts.h
 // AttemptFacts is all that Decide() knows about an attempt (outcome_rules.h). The classes that keep
 // evidence each supply a part, and change no outcome themselves. By default there is no evidence.
 // Threads: values.

@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/destination_auto_pause.h"
+#include "node/outbound/outcomes/destination_auto_pause.h"
 
 #include <utility>
 #include <vector>
@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "node/outbound/delivery/failure_classes.h"
-#include "node/outbound/reputation/mail_path.h"
+#include "node/outbound/outcomes/mail_path.h"
 #include "smtp/protocol/reply.h"
 #include "smtp/protocol/reply_meaning.h"
 

@@ -1,4 +1,4 @@
-// node/outbound/reputation/destination_auto_pause.h
+// node/outbound/outcomes/destination_auto_pause.h
 // DestinationAutoPause pauses a destination cluster-wide when it rejects mail regardless of the
 // message (refusal_watch.h), and records the meaning of the reply as the reason. If only one sender
 // domain is rejected because it fails authentication, only that domain's mail is paused. These
@@ -20,8 +20,8 @@
 #include "base/clock.h"
 #include "base/context.h"
 #include "node/outbound/delivery/attempt.h"
-#include "node/outbound/reputation/pause_store.h"
-#include "node/outbound/reputation/refusal_watch.h"
+#include "node/outbound/outcomes/pause_store.h"
+#include "node/outbound/outcomes/refusal_watch.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/pauses.h"
 #include "node/replication/control/policy.h"

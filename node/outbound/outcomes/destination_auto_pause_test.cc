@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/destination_auto_pause.h"
+#include "node/outbound/outcomes/destination_auto_pause.h"
 
 #include <gtest/gtest.h>
 

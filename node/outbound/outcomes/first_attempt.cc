@@ -1,7 +1,7 @@
-#include "node/outbound/reputation/first_attempt.h"
+#include "node/outbound/outcomes/first_attempt.h"
 
-#include "node/outbound/reputation/unproven_mail.h"
-#include "node/outbound/reputation/wide_refusals.h"
+#include "node/outbound/outcomes/unproven_mail.h"
+#include "node/outbound/outcomes/wide_refusals.h"
 #include "node/replication/peers/peers.h"
 
 namespace holdfast::node {

@@ -1,9 +1,9 @@
-// node/outbound/reputation/first_attempt.h
+// node/outbound/outcomes/first_attempt.h
 // Judges an imagined first attempt with the code that judges real ones, for `explain --reply`.
 // Threads: any.
 #pragma once
 
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 #include "node/replication/env/node_env.h"
 
 namespace holdfast::node {

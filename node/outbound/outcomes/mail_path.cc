@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/mail_path.h"
+#include "node/outbound/outcomes/mail_path.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-// node/outbound/reputation/mail_path.h
+// node/outbound/outcomes/mail_path.h
 // MailPath says where an attempt goes and which source addresses could send it. The functions find
 // the automatic pauses on that path, and the addresses that refused mail should use next.
 // Threads: values and pure functions.

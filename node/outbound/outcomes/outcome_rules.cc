@@ -1,11 +1,11 @@
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 
 #include <algorithm>
 
 #include "base/text.h"
 #include "node/outbound/delivery/connect_probe.h"
 #include "node/outbound/delivery/failure_classes.h"
-#include "node/outbound/reputation/destination_auto_pause.h"
+#include "node/outbound/outcomes/destination_auto_pause.h"
 
 namespace holdfast::node {
 namespace {

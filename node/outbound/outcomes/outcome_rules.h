@@ -1,4 +1,4 @@
-// node/outbound/reputation/outcome_rules.h
+// node/outbound/outcomes/outcome_rules.h
 // Decide() settles what follows from an attempt: which failures are final, when the other
 // recipients are due again, and whether they may expire. It applies an ordered list of named rules.
 // A recipient belongs to the first rule that claims it; a later rule may still change the wait,
@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "node/outbound/reputation/attempt_facts.h"
+#include "node/outbound/outcomes/attempt_facts.h"
 
 namespace holdfast::node {
 

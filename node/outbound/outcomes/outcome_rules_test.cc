@@ -1,5 +1,5 @@
 // The rules whose facts tests/outcomes does not produce.
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 
 #include <gtest/gtest.h>
 

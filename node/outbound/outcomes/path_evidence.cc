@@ -1,13 +1,13 @@
-#include "node/outbound/reputation/path_evidence.h"
+#include "node/outbound/outcomes/path_evidence.h"
 
 #include <algorithm>
 
 #include "base/text.h"
 #include "node/outbound/delivery/connect_probe.h"
 #include "node/outbound/limits/destination_limits.h"
+#include "node/outbound/outcomes/refusal_pause.h"
 #include "node/outbound/pools/shared_addresses.h"
 #include "node/outbound/pools/source.h"
-#include "node/outbound/reputation/refusal_pause.h"
 
 namespace holdfast::node {
 namespace {

@@ -1,4 +1,4 @@
-// node/outbound/reputation/path_evidence.h
+// node/outbound/outcomes/path_evidence.h
 // PathEvidence knows when each path last delivered mail, and acts on a path that refuses everything
 // (refusal_series.h). At a route's next hop, a path is the source address, the host and the login.
 // For direct delivery it is the node, with all MX hosts.
@@ -17,10 +17,10 @@
 #include <map>
 #include <set>
 
-#include "node/outbound/reputation/mail_path.h"
-#include "node/outbound/reputation/outcome_rules.h"
-#include "node/outbound/reputation/pause_store.h"
-#include "node/outbound/reputation/refusal_series.h"
+#include "node/outbound/outcomes/mail_path.h"
+#include "node/outbound/outcomes/outcome_rules.h"
+#include "node/outbound/outcomes/pause_store.h"
+#include "node/outbound/outcomes/refusal_series.h"
 #include "queue/state/events.h"
 
 namespace holdfast::node {

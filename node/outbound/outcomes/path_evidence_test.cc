@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/refusals_fixture.h"
+#include "node/outbound/outcomes/refusals_fixture.h"
 
 namespace holdfast::node {
 namespace {

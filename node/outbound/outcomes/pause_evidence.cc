@@ -1,11 +1,11 @@
-#include "node/outbound/reputation/pause_evidence.h"
+#include "node/outbound/outcomes/pause_evidence.h"
 
 #include <algorithm>
 
 #include "base/crc32c.h"
+#include "node/outbound/outcomes/mail_path.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 #include "node/outbound/pools/source.h"
-#include "node/outbound/reputation/mail_path.h"
-#include "node/outbound/reputation/outcome_rules.h"
 
 namespace holdfast::node {
 namespace {

@@ -1,4 +1,4 @@
-// node/outbound/reputation/pause_evidence.h
+// node/outbound/outcomes/pause_evidence.h
 // The evidence of a pause (PauseTest::refused) is the mailboxes, domains and senders whose mail was
 // refused, before it began or in its trials. Other mail is *outside* the evidence, and may well be
 // accepted. Only from Feature::kPauseEvidence on.

@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/pause_store.h"
+#include "node/outbound/outcomes/pause_store.h"
 
 #include <algorithm>
 #include <set>

@@ -1,4 +1,4 @@
-// node/outbound/reputation/pause_store.h
+// node/outbound/outcomes/pause_store.h
 // PauseStore writes and deletes the records of pauses. Each change expects the version that it
 // replaces, so of several nodes that decide at once, one succeeds.
 //

@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/pause_trials.h"
+#include "node/outbound/outcomes/pause_trials.h"
 
 #include <algorithm>
 #include <vector>
@@ -7,8 +7,8 @@
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/limits/pause_lookup.h"
 #include "node/outbound/limits/route_selector.h"
+#include "node/outbound/outcomes/pause_evidence.h"
 #include "node/outbound/pools/source.h"
-#include "node/outbound/reputation/pause_evidence.h"
 
 namespace holdfast::node {
 namespace {

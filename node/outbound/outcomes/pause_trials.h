@@ -1,4 +1,4 @@
-// node/outbound/reputation/pause_trials.h
+// node/outbound/outcomes/pause_trials.h
 // PauseTrials tests and ends the pauses that have a PauseTest, whoever began them.
 //
 // When a trial is due, the schedulers grant the paused mail again, and those attempts wait here.
@@ -31,8 +31,8 @@
 
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/limits/next_hops.h"
-#include "node/outbound/reputation/mail_path.h"
-#include "node/outbound/reputation/pause_store.h"
+#include "node/outbound/outcomes/mail_path.h"
+#include "node/outbound/outcomes/pause_store.h"
 
 namespace holdfast::node {
 

@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/recent_successes.h"
+#include "node/outbound/outcomes/recent_successes.h"
 
 #include <algorithm>
 #include <bit>

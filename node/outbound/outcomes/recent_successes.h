@@ -1,4 +1,4 @@
-// node/outbound/reputation/recent_successes.h
+// node/outbound/outcomes/recent_successes.h
 // RecentSuccesses remembers when a delivery last succeeded, for combinations of an attempt's
 // coordinates. Rules compare a failure with these times to find the coordinate that is at fault.
 // Threads: thread-compatible; pure.

@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/refusal_log.h"
+#include "node/outbound/outcomes/refusal_log.h"
 
 #include <algorithm>
 #include <array>

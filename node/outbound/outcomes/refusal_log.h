@@ -1,4 +1,4 @@
-// node/outbound/reputation/refusal_log.h
+// node/outbound/outcomes/refusal_log.h
 // RefusalLog holds this node's recent refusals that may concern more than one message, and finds
 // the narrowest pause that explains them. A pause needs five messages with the same cause, for
 // three mailboxes, and for three domains if it covers a next hop. A later delivery refutes a
@@ -18,7 +18,7 @@
 #include <string_view>
 #include <vector>
 
-#include "node/outbound/reputation/recent_successes.h"
+#include "node/outbound/outcomes/recent_successes.h"
 #include "node/replication/control/pauses.h"
 #include "smtp/protocol/reply_meaning.h"
 

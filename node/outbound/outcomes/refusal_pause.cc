@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/refusal_pause.h"
+#include "node/outbound/outcomes/refusal_pause.h"
 
 #include "base/log.h"
 #include "node/outbound/limits/route_selector.h"

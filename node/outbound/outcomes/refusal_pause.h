@@ -1,9 +1,9 @@
-// node/outbound/reputation/refusal_pause.h
+// node/outbound/outcomes/refusal_pause.h
 // Begins and logs the pause, or the fault record, that refusals have justified.
 // Threads: those of PauseStore.
 #pragma once
 
-#include "node/outbound/reputation/pause_store.h"
+#include "node/outbound/outcomes/pause_store.h"
 #include "node/replication/control/policy.h"
 
 namespace holdfast::node {

@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/refusal_series.h"
+#include "node/outbound/outcomes/refusal_series.h"
 
 #include <algorithm>
 #include <set>

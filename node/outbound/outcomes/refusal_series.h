@@ -1,4 +1,4 @@
-// node/outbound/reputation/refusal_series.h
+// node/outbound/outcomes/refusal_series.h
 // RefusalSeries holds the refusals on one path that no delivery has refuted, and applies the one
 // threshold at which a path has failed. Their words, codes and stages do not matter.
 // Threads: thread-compatible; pure.
@@ -10,7 +10,7 @@
 
 #include "base/clock.h"
 #include "base/strong_id.h"
-#include "node/outbound/reputation/pause_evidence.h"
+#include "node/outbound/outcomes/pause_evidence.h"
 
 namespace holdfast::node {
 

@@ -1,4 +1,4 @@
-// node/outbound/reputation/refusal_watch.h
+// node/outbound/outcomes/refusal_watch.h
 // RefusalWatch detects destinations that block this cluster or a sender domain, as opposed to
 // single messages. A wrong DNS record or a blocklist entry causes a permanent rejection of every
 // message, which would bounce a whole mailing.

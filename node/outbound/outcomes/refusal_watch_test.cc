@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/refusal_watch.h"
+#include "node/outbound/outcomes/refusal_watch.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// node/outbound/reputation/refusals_fixture.h
+// node/outbound/outcomes/refusals_fixture.h
 // The fixture for tests of the evidence on refusals, with a control group that applies at once.
 #pragma once
 
@@ -6,11 +6,11 @@
 #include "base/text.h"
 #include "node/config/config_reader.h"
 #include "node/outbound/limits/pause_lookup.h"
+#include "node/outbound/outcomes/pause_evidence.h"
+#include "node/outbound/outcomes/pause_trials.h"
+#include "node/outbound/outcomes/unproven_mail.h"
+#include "node/outbound/outcomes/wide_refusals.h"
 #include "node/outbound/pools/source.h"
-#include "node/outbound/reputation/pause_evidence.h"
-#include "node/outbound/reputation/pause_trials.h"
-#include "node/outbound/reputation/unproven_mail.h"
-#include "node/outbound/reputation/wide_refusals.h"
 #include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "smtp/client/answer.h"

@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/unproven_mail.h"
+#include "node/outbound/outcomes/unproven_mail.h"
 
 #include <algorithm>
 

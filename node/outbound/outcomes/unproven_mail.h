@@ -1,4 +1,4 @@
-// node/outbound/reputation/unproven_mail.h
+// node/outbound/outcomes/unproven_mail.h
 // UnprovenMail keeps a 5xx from being final until PathEvidence shows that its path works. The
 // refused unit is deferred, and comes due at short intervals. Each time, Prepare() decides whether
 // it goes on waiting, which is no attempt:
@@ -15,7 +15,7 @@
 
 #include <map>
 
-#include "node/outbound/reputation/path_evidence.h"
+#include "node/outbound/outcomes/path_evidence.h"
 #include "proto/queue_rows.pb.h"
 
 namespace holdfast::node {

@@ -1,4 +1,4 @@
-// node/outbound/reputation/user_auto_suspend.h
+// node/outbound/outcomes/user_auto_suspend.h
 // UserAutoSuspend suspends a user who sends to too many nonexistent recipients, a sign of a
 // purchased list or a stolen password. The policy sets the threshold
 // (unknown_recipients_percent_max); it is off by default. `holdfast user start` lifts a suspension.

@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/user_auto_suspend.h"
+#include "node/outbound/outcomes/user_auto_suspend.h"
 
 #include <gtest/gtest.h>
 

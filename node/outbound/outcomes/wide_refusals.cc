@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/wide_refusals.h"
+#include "node/outbound/outcomes/wide_refusals.h"
 
 #include <algorithm>
 #include <climits>
@@ -12,9 +12,9 @@
 #include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/limits/destination_limits.h"
+#include "node/outbound/outcomes/pause_evidence.h"
+#include "node/outbound/outcomes/refusal_pause.h"
 #include "node/outbound/pools/source.h"
-#include "node/outbound/reputation/pause_evidence.h"
-#include "node/outbound/reputation/refusal_pause.h"
 
 namespace holdfast::node {
 namespace {

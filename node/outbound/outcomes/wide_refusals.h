@@ -1,4 +1,4 @@
-// node/outbound/reputation/wide_refusals.h
+// node/outbound/outcomes/wide_refusals.h
 // WideRefusals keeps the evidence on refusals that may concern more than their message: of our
 // address, of a sender's domain, of unencrypted mail, or of relaying by a configured next hop. It
 // finds the source addresses that are left to try, and begins a pause when there are enough such
@@ -16,10 +16,10 @@
 #include <utility>
 
 #include "node/outbound/delivery/attempt.h"
-#include "node/outbound/reputation/mail_path.h"
-#include "node/outbound/reputation/outcome_rules.h"
-#include "node/outbound/reputation/pause_store.h"
-#include "node/outbound/reputation/refusal_log.h"
+#include "node/outbound/outcomes/mail_path.h"
+#include "node/outbound/outcomes/outcome_rules.h"
+#include "node/outbound/outcomes/pause_store.h"
+#include "node/outbound/outcomes/refusal_log.h"
 #include "proto/command.pb.h"
 
 namespace holdfast::node {

@@ -1,6 +1,6 @@
 #include "node/outbound/limits/pause_lookup.h"
-#include "node/outbound/reputation/pause_evidence.h"
-#include "node/outbound/reputation/refusals_fixture.h"
+#include "node/outbound/outcomes/pause_evidence.h"
+#include "node/outbound/outcomes/refusals_fixture.h"
 
 namespace holdfast::node {
 namespace {

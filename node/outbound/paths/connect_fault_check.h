@@ -1,4 +1,4 @@
-// node/inbound/health/outbound_check.h
+// node/outbound/paths/connect_fault_check.h
 // OutboundCheck decides whether a next hop that this node cannot use is at fault, or this node:
 // its firewall, route, resolver or trusted certificates. To *reach* it is to get past that failure.
 //

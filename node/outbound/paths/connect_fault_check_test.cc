@@ -1,4 +1,4 @@
-#include "node/inbound/health/outbound_check.h"
+#include "node/outbound/paths/connect_fault_check.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// node/runtime/dispatch/outbound_monitor.h
+// node/outbound/paths/connect_fault_monitor.h
 // OutboundMonitor runs an OutboundCheck: it reports attempts to it, carries out its probes here and
 // on other nodes, and probes for the other nodes in turn. On a single node it does nothing.
 // Threads:  thread-safe.
@@ -14,10 +14,10 @@
 
 #include "base/clock.h"
 #include "base/mutex.h"
-#include "node/inbound/health/outbound_check.h"
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/delivery/connect_probe.h"
 #include "node/outbound/delivery/route_probe.h"
+#include "node/outbound/paths/connect_fault_check.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/env/node_env.h"
 #include "node/replication/peers/peers.h"

@@ -1,4 +1,4 @@
-#include "node/runtime/dispatch/outbound_monitor.h"
+#include "node/outbound/paths/connect_fault_monitor.h"
 
 #include <gtest/gtest.h>
 

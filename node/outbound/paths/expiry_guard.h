@@ -1,4 +1,4 @@
-// node/runtime/dispatch/expiry_guard.h
+// node/outbound/paths/expiry_guard.h
 // ExpiryGuard keeps mail from expiring on the timeouts and broken connections of one node. Such
 // mail is deferred, and its row names that node, so that the next attempt leaves from another one.
 // If that one gets a temporary reply, as a new address does under greylisting, it tries again.
@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "node/outbound/delivery/attempt.h"
-#include "node/outbound/reputation/attempt_facts.h"
-#include "node/outbound/reputation/mail_path.h"
+#include "node/outbound/outcomes/attempt_facts.h"
+#include "node/outbound/outcomes/mail_path.h"
 #include "proto/command.pb.h"
 
 namespace holdfast::node {

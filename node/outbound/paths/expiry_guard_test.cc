@@ -1,4 +1,4 @@
-#include "node/runtime/dispatch/expiry_guard.h"
+#include "node/outbound/paths/expiry_guard.h"
 
 #include <gtest/gtest.h>
 

@@ -1,8 +1,8 @@
-#include "node/runtime/dispatch/second_opinions.h"
+#include "node/outbound/paths/failure_confirmation.h"
 
 #include <algorithm>
 #include <utility>
-#include "node/outbound/reputation/mail_path.h"
+#include "node/outbound/outcomes/mail_path.h"
 
 namespace holdfast::node {
 namespace {

@@ -1,4 +1,4 @@
-// node/runtime/dispatch/second_opinions.h
+// node/outbound/paths/failure_confirmation.h
 // SecondOpinions asks the other nodes before a permanent failure that may be this node's ends mail
 // (PathFailureOf). The attempt waits for their probes, so a mistyped domain still bounces with its
 // first attempt. One round of probes serves all mail for a next hop.
@@ -15,8 +15,8 @@
 #include <vector>
 
 #include <algorithm>
-#include "node/outbound/reputation/attempt_facts.h"
-#include "node/runtime/dispatch/outbound_monitor.h"
+#include "node/outbound/outcomes/attempt_facts.h"
+#include "node/outbound/paths/connect_fault_monitor.h"
 
 namespace holdfast::node {
 

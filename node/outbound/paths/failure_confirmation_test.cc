@@ -1,4 +1,4 @@
-#include "node/runtime/dispatch/second_opinions.h"
+#include "node/outbound/paths/failure_confirmation.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "node/runtime/dispatch/next_hop_entry.h"
+#include "node/outbound/paths/next_hop_permits.h"
 
 #include <functional>
 #include <memory>
@@ -7,7 +7,7 @@
 
 #include "base/status.h"
 #include "node/outbound/limits/pause_lookup.h"
-#include "node/outbound/reputation/pause_trials.h"
+#include "node/outbound/outcomes/pause_trials.h"
 
 namespace holdfast::node {
 

@@ -1,4 +1,4 @@
-// node/runtime/dispatch/next_hop_entry.h
+// node/outbound/paths/next_hop_permits.h
 // NextHopEntry enforces next-hop limits for one group's attempts. If the next hop is known, the
 // scheduler takes its permit before granting the attempt. An attempt that finds another next hop in
 // DNS asks here before connecting. Without a permit, or if that next hop is paused, it ends as not

@@ -1,4 +1,4 @@
-#include "node/runtime/dispatch/receiver_entry.h"
+#include "node/outbound/paths/receiver_permits.h"
 
 #include <algorithm>
 #include <utility>

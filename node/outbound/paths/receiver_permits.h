@@ -1,4 +1,4 @@
-// node/runtime/dispatch/receiver_entry.h
+// node/outbound/paths/receiver_permits.h
 // ReceiverEntry keeps attempts within the adaptive limits of their receivers
 // (queue/schedule/receiver_limits.h), and reports their results there. It also exchanges with the
 // other nodes which addresses are in use where, and spreads new mail over all groups while this

@@ -1,4 +1,4 @@
-#include "node/runtime/dispatch/route_fallbacks.h"
+#include "node/outbound/paths/route_fallbacks.h"
 
 #include <algorithm>
 #include <utility>
@@ -8,8 +8,8 @@
 #include "node/inbound/streams/provider_fields.h"
 #include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/limits/destination_limits.h"
-#include "node/outbound/reputation/mail_path.h"
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/mail_path.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 #include "node/replication/groups/groups.h"
 #include "node/security/outbound_auth/login_name.h"
 

@@ -1,4 +1,4 @@
-// node/runtime/dispatch/route_fallbacks.h
+// node/outbound/paths/route_fallbacks.h
 // RouteFallbacks switches a route to its fallback, and back. The switch is a pause record
 // (FallbackScope() in pauses.h), which PolicySnapshot::RouteFor() follows on every node.
 //
@@ -19,10 +19,10 @@
 
 #include <deque>
 #include "node/outbound/delivery/attempt_runner.h"
-#include "node/outbound/reputation/attempt_facts.h"
-#include "node/outbound/reputation/pause_store.h"
-#include "node/outbound/reputation/recent_successes.h"
-#include "node/runtime/dispatch/outbound_monitor.h"
+#include "node/outbound/outcomes/attempt_facts.h"
+#include "node/outbound/outcomes/pause_store.h"
+#include "node/outbound/outcomes/recent_successes.h"
+#include "node/outbound/paths/connect_fault_monitor.h"
 #include "queue/state/events.h"
 
 namespace holdfast::node {

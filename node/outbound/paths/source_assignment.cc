@@ -1,4 +1,4 @@
-#include "node/runtime/dispatch/source_entry.h"
+#include "node/outbound/paths/source_assignment.h"
 
 #include <algorithm>
 #include <utility>

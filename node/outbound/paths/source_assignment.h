@@ -1,4 +1,4 @@
-// node/runtime/dispatch/source_entry.h
+// node/outbound/paths/source_assignment.h
 // SourceEntry gives attempts with mail in a stream their source address, and translates their
 // reports for the SourceSelector. If no address may send, it bars the stream's route to that
 // receiver in the scheduler, so the mail waits without attempts and without writes. Other mail gets
@@ -17,10 +17,10 @@
 #include "base/clock.h"
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/limits/next_hops.h"
+#include "node/outbound/outcomes/attempt_facts.h"
+#include "node/outbound/outcomes/mail_path.h"
 #include "node/outbound/pools/source.h"
 #include "node/outbound/pools/source_selector.h"
-#include "node/outbound/reputation/attempt_facts.h"
-#include "node/outbound/reputation/mail_path.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/env/node_env.h"
 #include "queue/schedule/attempt_permits.h"

@@ -1,4 +1,4 @@
-// node/outbound/reputation/path_check.h
+// node/outbound/paths/stall_check.h
 // PathCheck decides whether attempts stall or break because of the node that they leave from. The
 // rule is the same for every cause: the address fails repeatedly at a stage that another node's
 // address, the *witness*, passes at the same host. Finished work of the address refutes that.

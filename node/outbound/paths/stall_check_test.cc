@@ -1,4 +1,4 @@
-#include "node/outbound/reputation/path_check.h"
+#include "node/outbound/paths/stall_check.h"
 
 #include <gtest/gtest.h>
 

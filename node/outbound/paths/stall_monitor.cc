@@ -1,4 +1,4 @@
-#include "node/runtime/dispatch/path_monitor.h"
+#include "node/outbound/paths/stall_monitor.h"
 
 #include <algorithm>
 #include <map>

@@ -1,4 +1,4 @@
-// node/runtime/dispatch/path_monitor.h
+// node/outbound/paths/stall_monitor.h
 // PathMonitor moves mail away from a node whose attempts stall or break. It reports running and
 // ended attempts to a PathCheck, runs its probes, and pauses the address that it blames.
 // SourceEntry then sends that mail through other nodes, and PauseTrials ends the pause.
@@ -29,13 +29,13 @@
 #include <vector>
 
 #include "node/outbound/delivery/attempt_runner.h"
-#include "node/outbound/reputation/outcome_rules.h"
-#include "node/outbound/reputation/path_check.h"
-#include "node/outbound/reputation/pause_store.h"
-#include "node/outbound/reputation/recent_successes.h"
-#include "node/runtime/dispatch/expiry_guard.h"
-#include "node/runtime/dispatch/outbound_monitor.h"
-#include "node/runtime/dispatch/source_entry.h"
+#include "node/outbound/outcomes/outcome_rules.h"
+#include "node/outbound/outcomes/pause_store.h"
+#include "node/outbound/outcomes/recent_successes.h"
+#include "node/outbound/paths/connect_fault_monitor.h"
+#include "node/outbound/paths/expiry_guard.h"
+#include "node/outbound/paths/source_assignment.h"
+#include "node/outbound/paths/stall_check.h"
 #include "queue/state/events.h"
 
 namespace holdfast::node {

@@ -74,7 +74,7 @@ PausedMail FallbackScope(const RouteSettings& route, std::string_view destinatio
 // Such a record lasts until it is ended, so a route does not depend on a clock.
 inline constexpr absl::Duration kFallbackDuration = absl::Hours(24 * 365 * 30);
 
-// How an automatic pause tests itself (node/outbound/reputation/pause_trials.h).
+// How an automatic pause tests itself (node/outbound/outcomes/pause_trials.h).
 struct PauseTest {
   smtp::ReplyCause cause = smtp::ReplyCause::kUnknown;  // Of the refusals that began it.
   absl::Duration interval = absl::Minutes(1);           // Before the first trial; zero: no trials.
@@ -92,7 +92,7 @@ struct PauseTest {
   // Not 0: nothing was refused, but connections from this node's address stall or break.
   uint64_t failing_node = 0;
   uint64_t trial_bytes_min = 0;        // A smaller message does not test the pause.
-  std::vector<uint32_t> refused = {};  // See node/outbound/reputation/pause_evidence.h.
+  std::vector<uint32_t> refused = {};  // See node/outbound/outcomes/pause_evidence.h.
   absl::Time next_repeat = {};         // Mail within that evidence is no trial before this.
   uint32_t quick_trials = 0;           // So many more trials come after kQuickTrialWait.
 };

@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "base/strong_id.h"
-#include "node/inbound/health/outbound_check.h"
+#include "node/outbound/paths/connect_fault_check.h"
 #include "raft/host/group_host.h"
 
 namespace holdfast::node {

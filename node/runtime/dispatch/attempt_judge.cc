@@ -9,8 +9,8 @@
 #include "node/outbound/delivery/attempt_finding.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/limits/pause_lookup.h"
-#include "node/runtime/dispatch/path_monitor.h"
-#include "node/runtime/dispatch/source_entry.h"
+#include "node/outbound/paths/source_assignment.h"
+#include "node/outbound/paths/stall_monitor.h"
 
 namespace holdfast::node {
 

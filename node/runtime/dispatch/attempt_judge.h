@@ -1,6 +1,6 @@
 // node/runtime/dispatch/attempt_judge.h
 // AttemptJudge tells the holders of evidence about each attempt of this node, collects their facts,
-// and calls Decide() (node/outbound/reputation/outcome_rules.h).
+// and calls Decide() (node/outbound/outcomes/outcome_rules.h).
 //
 //   AttemptFacts facts = judge.Observe(task, report);      // For every attempt.
 //   verdict = judge.Judge(task, message, version, facts);  // If its outcome is recorded.
@@ -9,15 +9,15 @@
 // Lifetime: everything in Parts outlives it. Stop the apply context before destroying it.
 #pragma once
 
-#include "node/outbound/reputation/destination_auto_pause.h"
-#include "node/outbound/reputation/outcome_rules.h"
-#include "node/outbound/reputation/pause_trials.h"
-#include "node/outbound/reputation/unproven_mail.h"
-#include "node/outbound/reputation/user_auto_suspend.h"
-#include "node/outbound/reputation/wide_refusals.h"
-#include "node/runtime/dispatch/outbound_monitor.h"
-#include "node/runtime/dispatch/route_fallbacks.h"
-#include "node/runtime/dispatch/second_opinions.h"
+#include "node/outbound/outcomes/destination_auto_pause.h"
+#include "node/outbound/outcomes/outcome_rules.h"
+#include "node/outbound/outcomes/pause_trials.h"
+#include "node/outbound/outcomes/unproven_mail.h"
+#include "node/outbound/outcomes/user_auto_suspend.h"
+#include "node/outbound/outcomes/wide_refusals.h"
+#include "node/outbound/paths/connect_fault_monitor.h"
+#include "node/outbound/paths/failure_confirmation.h"
+#include "node/outbound/paths/route_fallbacks.h"
 #include "queue/queue_view.h"
 
 namespace holdfast::node {

@@ -9,7 +9,7 @@
 
 #include "node/outbound/bounce/bounce_class.h"
 #include "node/outbound/delivery/attempt.h"
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 #include "proto/command.pb.h"
 
 namespace holdfast::node {

@@ -11,7 +11,7 @@
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/limits/destination_limits.h"
-#include "node/outbound/reputation/mail_path.h"
+#include "node/outbound/outcomes/mail_path.h"
 #include "node/outbound/suppression/mass_failure.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/replication/control/features.h"

@@ -9,7 +9,7 @@
 #include "node/outbound/bounce/expiry.h"
 #include "node/outbound/limits/pause_lookup.h"
 #include "node/outbound/limits/route_selector.h"
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 #include "node/runtime/dispatch/keep_stamp.h"
 #include "queue/state/queue_state.h"
 #include "smtp/client/answer.h"

@@ -6,13 +6,13 @@
 
 #include "base/awaited.h"
 #include "node/backup_mx/outage/outage_service.h"
+#include "node/outbound/paths/receiver_permits.h"
+#include "node/outbound/paths/source_assignment.h"
+#include "node/outbound/paths/stall_monitor.h"
 #include "node/outbound/pools/pools.h"
 #include "node/outbound/suppression/pending_forwarder.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/runtime/dispatch/attempt_judge.h"
-#include "node/runtime/dispatch/path_monitor.h"
-#include "node/runtime/dispatch/receiver_entry.h"
-#include "node/runtime/dispatch/source_entry.h"
 
 namespace holdfast::node {
 namespace {

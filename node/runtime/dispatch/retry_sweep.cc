@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/outbound/reputation/outcome_rules.h"
+#include "node/outbound/outcomes/outcome_rules.h"
 #include "proto/queue_rows.pb.h"
 #include "queue/state/keys.h"
 #include "queue/state/rows.h"
