@@ -191,7 +191,7 @@ class JudgingNode {
     HostFailover failover(1, heard.started);
     failover.OnNoRoute(failure);
     heard.destination_failed = failover.hosts_failed();
-    judge_.opinions().Await(task, heard, [] {});
+    judge_.confirmation().Await(task, heard, [] {});
     peer_call::Answer same;
     same.mutable_probe()->set_phase(
         static_cast<uint32_t>(PathFailureOf(failure, task).value_or(PathResult()).phase));
@@ -261,16 +261,17 @@ class JudgingNode {
   NoIntents intents_;
   AttemptRunner runner_{{"relay.test", {}, &own_hosts_}, Edges(), *store_, intents_, clock_};
   Pools pools_{{env_, 1, io_.get_executor(), smtp::TcpConnector(), OwnAddresses}};
-  SourceEntry sources_{{env_, pools_, permits_, next_hops_}};
-  OutboundMonitor outbound_{NodeId{1}, {env_, [](const auto&, const auto& done) { done({}); }}};
-  PathMonitor paths_{
-      {env_, runner_, sources_, outbound_, permits_, next_hops_, successes_, {}, {}}};
+  SourceAssignment sources_{{env_, pools_, permits_, next_hops_}};
+  ConnectFaultMonitor connect_faults_{NodeId{1},
+                                      {env_, [](const auto&, const auto& done) { done({}); }}};
+  StallMonitor stalls_{
+      {env_, runner_, sources_, connect_faults_, permits_, next_hops_, successes_, {}, {}}};
   OutageStatus status_{policy_, env_.registry};
   OutageService outages_{{env_, tables_.store, status_, {}}, permits_, next_hops_};
   ProviderAuthGate logins_{clock_, nullptr, nullptr};
   RouteFallbacks fallbacks_{
-      {env_, runner_, logins_, outbound_, successes_, [](GroupId, const auto&) {}}};
-  AttemptJudge judge_{{env_, next_hops_, successes_, sources_, paths_, outbound_, fallbacks_,
+      {env_, runner_, logins_, connect_faults_, successes_, [](GroupId, const auto&) {}}};
+  AttemptJudge judge_{{env_, next_hops_, successes_, sources_, stalls_, connect_faults_, fallbacks_,
                        &outages_, [](GroupId, const auto&) {}}};
 };
 

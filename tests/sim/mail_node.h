@@ -114,7 +114,7 @@ class MailNode final : public NodeInside {
   node::RelayState& state() { return state_; }
   node::PeerGate& gate() { return gate_; }
   node::HostedRecipients& recipients() { return relay_->recipients(); }
-  node::OutboundState outbound() { return relay_->queues().outbound().State(); }
+  node::ConnectFaultState outbound() { return relay_->queues().connect_faults().State(); }
   node::TableStore& tables() { return relay_->tables(); }
   std::vector<NodeId> AllMembers() const;
   std::vector<node::SpokenLevels> WhatMembersSpeak() const;

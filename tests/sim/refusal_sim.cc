@@ -252,7 +252,7 @@ class RefusalSim final : DefaultCluster, RemoteScript {
     std::vector<Finding> found;
     if (!All([](MailNode&) { return true; })) return found;
     for (const NodeId id : voters_) {
-      const node::OutboundState state = Inside(NodeOf(id)).outbound();
+      const node::ConnectFaultState state = Inside(NodeOf(id)).outbound();
       const std::string& fault = state.lost_path.empty() ? state.isolated_fault : state.lost_path;
       if (fault.empty()) continue;
       found.push_back({format("node {}: {}", id.value(), fault),

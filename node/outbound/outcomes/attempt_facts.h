@@ -27,7 +27,7 @@ struct WideFacts {
   bool is_narrowed = false;           // As in LoggedRefusal.
 };
 
-// From SourceEntry and PathMonitor: what the attempt says about its source address.
+// From SourceAssignment and StallMonitor: what the attempt says about its source address.
 struct SourceFacts {
   bool may_be_accepted = false;  // From another address of its pool, or from this one later.
   bool has_free_address = false;
@@ -45,15 +45,15 @@ struct PrimaryDoubt {
   absl::Time until = absl::InfinitePast();  // With kKnownRecipient.
 };
 
-// From OutboundMonitor and ExpiryGuard: the mail is past its expiry, but only one node has had its
-// failure.
+// From ConnectFaultMonitor and ExpiryGuard: the mail is past its expiry, but only one node has had
+// its failure.
 struct ExpiryDelay {
   absl::Duration wait;
   bool ends_backoff = false;
   std::optional<command::SourceHistory> history = std::nullopt;  // It names that node.
 };
 
-// From SecondOpinions: no other node has had this permanent failure yet.
+// From FailureConfirmation: no other node has had this permanent failure yet.
 struct Unconfirmed {
   absl::Duration wait;
   bool is_refuted = false;  // Another node gets further.

@@ -50,7 +50,7 @@ Pause WithTrialAt(Pause pause, absl::Time time) {
 }
 
 bool IsInconclusive(const AttemptReport& report, const Pause& pause) {
-  // PathMonitor cancels a trial that stalls.
+  // StallMonitor cancels a trial that stalls.
   if (pause.is_path_fault() && report.not_sent) return !report.begun || report.waits_for_next_hop;
   const auto is_narrow = [cause = pause.test->cause](const smtp::RecipientOutcome& one) {
     const smtp::ReplyMeaning& meaning = one.answer.meaning;

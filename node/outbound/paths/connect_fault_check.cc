@@ -16,7 +16,7 @@ constexpr absl::Duration kFailureLifetime = absl::Hours(2);
 
 }  // namespace
 
-void OutboundCheck::Entry::AdoptFinding(const Entry& other) {
+void ConnectFaultCheck::Entry::AdoptFinding(const Entry& other) {
   finding = other.finding;
   found_at = other.found_at;
   reached_by = other.reached_by;
@@ -24,14 +24,14 @@ void OutboundCheck::Entry::AdoptFinding(const Entry& other) {
   due = std::max(due, other.due);
 }
 
-void OutboundCheck::OnReached(const OutboundTarget& target, absl::Duration now) {
+void ConnectFaultCheck::OnReached(const ConnectTarget& target, absl::Duration now) {
   if (reached_.size() >= options_.targets_max) reached_.clear();
   reached_.insert_or_assign(target.name, Reached{target, now});
   failing_.erase(target.name);
 }
 
-void OutboundCheck::OnFailed(const OutboundTarget& target, GroupId group, std::string why,
-                             absl::Duration now) {
+void ConnectFaultCheck::OnFailed(const ConnectTarget& target, GroupId group, std::string why,
+                                 absl::Duration now) {
   if (!failing_.contains(target.name)) MakeRoom();
   const auto [found, is_new] = failing_.try_emplace(target.name);
   Entry& entry = found->second;
@@ -49,13 +49,13 @@ void OutboundCheck::OnFailed(const OutboundTarget& target, GroupId group, std::s
   }
 }
 
-void OutboundCheck::OnBypassed(const std::string& name) {
+void ConnectFaultCheck::OnBypassed(const std::string& name) {
   const auto found = failing_.find(name);
   if (found != failing_.end() && found->second.target.delay > absl::ZeroDuration())
     failing_.erase(found);
 }
 
-void OutboundCheck::MakeRoom() {
+void ConnectFaultCheck::MakeRoom() {
   if (failing_.size() < options_.targets_max) return;
   const auto worth = [](const auto& one) {
     const Entry& entry = one.second;
@@ -64,11 +64,11 @@ void OutboundCheck::MakeRoom() {
   failing_.erase(std::ranges::min_element(failing_, {}, worth));
 }
 
-void OutboundCheck::OnHandedOver(GroupId group) {
+void ConnectFaultCheck::OnHandedOver(GroupId group) {
   for (auto& [name, entry] : failing_) entry.groups.erase(group);
 }
 
-absl::Duration OutboundCheck::ExpiryDelay(const std::string& name, absl::Duration now) {
+absl::Duration ConnectFaultCheck::ExpiryDelay(const std::string& name, absl::Duration now) {
   const auto found = failing_.find(name);
   if (found == failing_.end()) {
     return lost_path_ ? options_.backoff_local_max : absl::ZeroDuration();
@@ -85,7 +85,7 @@ absl::Duration OutboundCheck::ExpiryDelay(const std::string& name, absl::Duratio
   return std::clamp(now - *entry.urgent_since, options_.backoff_min, options_.result_lifetime / 2);
 }
 
-void OutboundCheck::Forget(absl::Duration now) {
+void ConnectFaultCheck::Forget(absl::Duration now) {
   std::erase_if(failing_, [this, now](const auto& one) {
     const Entry& entry = one.second;
     // A node that leads nothing makes no attempts that could renew the entry.
@@ -94,8 +94,8 @@ void OutboundCheck::Forget(absl::Duration now) {
   });
 }
 
-OutboundCheck::Entry* OutboundCheck::Choose(bool known_only, bool may_be_local,
-                                            absl::Duration now) {
+ConnectFaultCheck::Entry* ConnectFaultCheck::Choose(bool known_only, bool may_be_local,
+                                                    absl::Duration now) {
   // A next hop that used to answer says more about this node than one that never did.
   const auto priority = [this](const Entry& entry) {
     return std::tuple(entry.finding == Finding::kLocal, reached_.contains(entry.target.name),
@@ -117,7 +117,8 @@ OutboundCheck::Entry* OutboundCheck::Choose(bool known_only, bool may_be_local,
   return best;
 }
 
-std::vector<ProbeOrder> OutboundCheck::Next(const std::vector<NodeId>& peers, absl::Duration now) {
+std::vector<ProbeOrder> ConnectFaultCheck::Next(const std::vector<NodeId>& peers,
+                                                absl::Duration now) {
   Forget(now);
   std::vector<ProbeOrder> orders;
   size_t rounds = 0;
@@ -151,7 +152,7 @@ std::vector<ProbeOrder> OutboundCheck::Next(const std::vector<NodeId>& peers, ab
   return orders;
 }
 
-void OutboundCheck::OnProbe(const ProbeOrder& order, ProbeResult result, absl::Duration now) {
+void ConnectFaultCheck::OnProbe(const ProbeOrder& order, ProbeResult result, absl::Duration now) {
   if (survey_ && survey_->number == order.round) {
     ++survey_->answers;
     if (result == ProbeResult::kReached) ++survey_->reached;
@@ -180,7 +181,8 @@ void OutboundCheck::OnProbe(const ProbeOrder& order, ProbeResult result, absl::D
   }
 }
 
-void OutboundCheck::OnPeerProbe(Entry& entry, NodeId peer, ProbeResult result, absl::Duration now) {
+void ConnectFaultCheck::OnPeerProbe(Entry& entry, NodeId peer, ProbeResult result,
+                                    absl::Duration now) {
   if (result == ProbeResult::kReached) entry.reached_by.insert(peer);
   if (result == ProbeResult::kNotReached) entry.reached_by.erase(peer);
   if (!entry.round || entry.round->own_deadline) return;
@@ -198,7 +200,7 @@ void OutboundCheck::OnPeerProbe(Entry& entry, NodeId peer, ProbeResult result, a
   entry.due = now + options_.backoff_min;
 }
 
-void OutboundCheck::Conclude(Entry& entry, Finding finding, absl::Duration now) {
+void ConnectFaultCheck::Conclude(Entry& entry, Finding finding, absl::Duration now) {
   const bool known = reached_.contains(entry.target.name);
   absl::Duration longest = known ? options_.backoff_known_max : options_.backoff_max;
   if (finding == Finding::kLocal) longest = options_.backoff_local_max;
@@ -226,7 +228,7 @@ void OutboundCheck::Conclude(Entry& entry, Finding finding, absl::Duration now) 
 }
 
 // One receiver that blocks this node's address must not move all groups.
-void OutboundCheck::RunSurvey(absl::Duration now, std::vector<ProbeOrder>* orders) {
+void ConnectFaultCheck::RunSurvey(absl::Duration now, std::vector<ProbeOrder>* orders) {
   size_t local = 0;
   absl::Duration interval = options_.survey_deferred_interval;
   absl::Duration since = absl::InfiniteDuration();
@@ -267,15 +269,15 @@ void OutboundCheck::RunSurvey(absl::Duration now, std::vector<ProbeOrder>* order
   survey_due_ = now + interval;
 }
 
-bool OutboundCheck::IsIsolatedFault(const std::string& name) const {
+bool ConnectFaultCheck::IsIsolatedFault(const std::string& name) const {
   const auto found = failing_.find(name);
   if (found == failing_.end() || found->second.finding != Finding::kLocal) return false;
   const bool is_surveyed = !survey_ && survey_due_ > found->second.found_at + options_.backoff_min;
   return is_surveyed && !lost_path_;
 }
 
-OutboundState OutboundCheck::State() const {
-  OutboundState state;
+ConnectFaultState ConnectFaultCheck::State() const {
+  ConnectFaultState state;
   for (const auto& [name, entry] : failing_) {
     if (entry.finding != Finding::kLocal || entry.reached_by.empty()) continue;
     state.better.insert(entry.reached_by.begin(), entry.reached_by.end());

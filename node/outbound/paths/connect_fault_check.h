@@ -1,5 +1,5 @@
 // node/outbound/paths/connect_fault_check.h
-// OutboundCheck decides whether a next hop that this node cannot use is at fault, or this node:
+// ConnectFaultCheck decides whether a next hop that this node cannot use is at fault, or this node:
 // its firewall, route, resolver or trusted certificates. To *reach* it is to get past that failure.
 //
 // After a failure the other nodes probe the next hop. If none reaches it, it is down, and nothing
@@ -29,7 +29,7 @@
 
 namespace holdfast::node {
 
-struct OutboundCheckOptions {
+struct ConnectFaultCheckOptions {
   // Next hops that are examined at the same time. Known local faults take at most `rounds_reserved`
   // of these, and as many are kept for next hops that used to answer.
   size_t rounds_max = 8;
@@ -46,7 +46,7 @@ struct OutboundCheckOptions {
   absl::Duration backoff_known_max = absl::Seconds(20);  // For a next hop that used to answer.
   absl::Duration backoff_local_max = absl::Minutes(1);
   absl::Duration backoff_max = absl::Minutes(30);
-  // Between surveys while all local faults have OutboundTarget::deferred_by.
+  // Between surveys while all local faults have ConnectTarget::deferred_by.
   absl::Duration survey_deferred_interval = absl::Hours(1);
   // Mail may expire on a result that is no older than this.
   absl::Duration result_lifetime = absl::Minutes(10);
@@ -55,7 +55,7 @@ struct OutboundCheckOptions {
 struct PathResult;  // node/outbound/delivery/connect_probe.h
 
 // A next hop, and mail that is routed to it.
-struct OutboundTarget {
+struct ConnectTarget {
   std::string name;  // "smtp.example:587"
   std::string destination;
   std::string sender;
@@ -69,7 +69,7 @@ struct OutboundTarget {
 
 struct ProbeOrder {
   NodeId node;  // May be this node.
-  OutboundTarget target;
+  ConnectTarget target;
   uint64_t round = 0;
 };
 
@@ -80,7 +80,7 @@ enum class ProbeResult : uint8_t {
   kNoAnswer,
 };
 
-struct OutboundState {
+struct ConnectFaultState {
   // Not empty: local faults affect most of the next hops in use, so this node should lead no group.
   // Says which next hop, and who reaches it.
   std::string lost_path;
@@ -92,13 +92,13 @@ struct OutboundState {
   std::string isolated_fault = {};
 };
 
-class OutboundCheck {
+class ConnectFaultCheck {
  public:
-  explicit OutboundCheck(NodeId self, const OutboundCheckOptions& options = {})
+  explicit ConnectFaultCheck(NodeId self, const ConnectFaultCheckOptions& options = {})
       : self_(self), options_(options) {}
 
-  void OnReached(const OutboundTarget& target, absl::Duration now);
-  void OnFailed(const OutboundTarget& target, GroupId group, std::string why, absl::Duration now);
+  void OnReached(const ConnectTarget& target, absl::Duration now);
+  void OnFailed(const ConnectTarget& target, GroupId group, std::string why, absl::Duration now);
   // Its mail leaves through another node, so a delayed examination is not needed.
   void OnBypassed(const std::string& name);
   void OnHandedOver(GroupId group);
@@ -112,7 +112,7 @@ class OutboundCheck {
   std::vector<ProbeOrder> Next(const std::vector<NodeId>& peers, absl::Duration now);
   void OnProbe(const ProbeOrder& order, ProbeResult result, absl::Duration now);
 
-  OutboundState State() const;
+  ConnectFaultState State() const;
   // Whether only this node fails to reach that next hop, while it reaches most others.
   bool IsIsolatedFault(const std::string& name) const;
 
@@ -133,7 +133,7 @@ class OutboundCheck {
     uint32_t own_failures = 0;
   };
   struct Entry {
-    OutboundTarget target;
+    ConnectTarget target;
     std::string why;
     std::set<GroupId> groups;
     std::set<NodeId> reached_by;
@@ -152,7 +152,7 @@ class OutboundCheck {
   };
 
   struct Reached {
-    OutboundTarget target;
+    ConnectTarget target;
     absl::Duration at;
   };
   struct Survey {
@@ -172,7 +172,7 @@ class OutboundCheck {
   void RunSurvey(absl::Duration now, std::vector<ProbeOrder>* orders);
 
   const NodeId self_;
-  const OutboundCheckOptions options_;
+  const ConnectFaultCheckOptions options_;
   std::map<std::string, Entry> failing_;
   std::map<std::string, Reached> reached_;
   std::optional<Survey> survey_;

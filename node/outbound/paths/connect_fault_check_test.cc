@@ -14,14 +14,14 @@ namespace {
 
 // Node 1 of three. Every probe is answered at once, as `answers_` says; this node's are kept
 // waiting if it has no entry there.
-class OutboundCheckTest : public ::testing::Test {
+class ConnectFaultCheckTest : public ::testing::Test {
  protected:
   void Fail(const std::string& name = "relay:25", uint32_t group = 1) {
     check_.OnFailed({name, "far.test", "a@near.test"}, GroupId{group}, "Connection refused", now_);
   }
   void DeferDomains(int from, int to) {
     for (int i = from; i < to; ++i) {
-      OutboundTarget target{format("d{}:25", i), "far.test", ""};
+      ConnectTarget target{format("d{}:25", i), "far.test", ""};
       target.deferred_by = "192.0.2.25";
       check_.OnFailed(target, GroupId{1}, "Later", now_);
     }
@@ -43,7 +43,7 @@ class OutboundCheckTest : public ::testing::Test {
   bool LostPath() const { return !check_.State().lost_path.empty(); }
   bool MayExpire() { return check_.ExpiryDelay("relay:25", now_) == absl::ZeroDuration(); }
 
-  OutboundCheck check_{NodeId{1}};
+  ConnectFaultCheck check_{NodeId{1}};
   absl::Duration now_ = absl::Hours(1);
   std::map<uint64_t, ProbeResult> answers_ = {
       {1, ProbeResult::kNotReached}, {2, ProbeResult::kReached}, {3, ProbeResult::kReached}};
@@ -51,14 +51,14 @@ class OutboundCheckTest : public ::testing::Test {
   int probes_ = 0;
 };
 
-TEST_F(OutboundCheckTest, ProbesNothingWithoutAFailure) {
+TEST_F(ConnectFaultCheckTest, ProbesNothingWithoutAFailure) {
   Reach("relay:25");
   RunFor(absl::Minutes(1));
   EXPECT_EQ(probes_, 0);
   EXPECT_TRUE(MayExpire());
 }
 
-TEST_F(OutboundCheckTest, FindsALostPathAndWhoIsBetter) {
+TEST_F(ConnectFaultCheckTest, FindsALostPathAndWhoIsBetter) {
   answers_[3] = ProbeResult::kNotReached;
   Fail();
   RunFor(absl::Seconds(4));
@@ -68,7 +68,7 @@ TEST_F(OutboundCheckTest, FindsALostPathAndWhoIsBetter) {
   EXPECT_FALSE(MayExpire());
 }
 
-TEST_F(OutboundCheckTest, ALostPathAlsoNamesTheGroupsOfUnexaminedFailures) {
+TEST_F(ConnectFaultCheckTest, ALostPathAlsoNamesTheGroupsOfUnexaminedFailures) {
   Fail();
   RunFor(absl::Seconds(4));
   Fail("other:25", 7);
@@ -77,7 +77,7 @@ TEST_F(OutboundCheckTest, ALostPathAlsoNamesTheGroupsOfUnexaminedFailures) {
   EXPECT_FALSE(check_.State().better_for.contains(GroupId{7}));
 }
 
-TEST_F(OutboundCheckTest, DoesNotWaitForAProbeWhosePacketsAreDropped) {
+TEST_F(ConnectFaultCheckTest, DoesNotWaitForAProbeWhosePacketsAreDropped) {
   answers_.erase(1);
   Fail();
   RunFor(absl::Seconds(9));
@@ -86,7 +86,7 @@ TEST_F(OutboundCheckTest, DoesNotWaitForAProbeWhosePacketsAreDropped) {
   EXPECT_TRUE(LostPath());
 }
 
-TEST_F(OutboundCheckTest, ANextHopThatIsDownForAllMovesNothing) {
+TEST_F(ConnectFaultCheckTest, ANextHopThatIsDownForAllMovesNothing) {
   answers_[2] = answers_[3] = ProbeResult::kNotReached;
   Fail();
   EXPECT_FALSE(MayExpire());
@@ -97,7 +97,7 @@ TEST_F(OutboundCheckTest, ANextHopThatIsDownForAllMovesNothing) {
   EXPECT_EQ(probes_, 2);
 }
 
-TEST_F(OutboundCheckTest, ANextHopThatHasJustComeBackMovesNothing) {
+TEST_F(ConnectFaultCheckTest, ANextHopThatHasJustComeBackMovesNothing) {
   answers_[1] = ProbeResult::kReached;
   Fail();
   RunFor(absl::Minutes(1));
@@ -105,7 +105,7 @@ TEST_F(OutboundCheckTest, ANextHopThatHasJustComeBackMovesNothing) {
   EXPECT_TRUE(MayExpire());
 }
 
-TEST_F(OutboundCheckTest, OneFailedProbeIsNotEnough) {
+TEST_F(ConnectFaultCheckTest, OneFailedProbeIsNotEnough) {
   Fail();
   RunFor(absl::Seconds(1));
   answers_[1] = ProbeResult::kReached;
@@ -114,7 +114,7 @@ TEST_F(OutboundCheckTest, OneFailedProbeIsNotEnough) {
   EXPECT_TRUE(MayExpire());
 }
 
-TEST_F(OutboundCheckTest, ProbesWithBackoffUntilThePathIsBack) {
+TEST_F(ConnectFaultCheckTest, ProbesWithBackoffUntilThePathIsBack) {
   Fail();
   RunFor(absl::Hours(3));
   EXPECT_TRUE(LostPath());
@@ -124,7 +124,7 @@ TEST_F(OutboundCheckTest, ProbesWithBackoffUntilThePathIsBack) {
   EXPECT_FALSE(LostPath());
 }
 
-TEST_F(OutboundCheckTest, LeadsAgainWhenNobodyIsBetter) {
+TEST_F(ConnectFaultCheckTest, LeadsAgainWhenNobodyIsBetter) {
   Fail();
   RunFor(absl::Seconds(4));
   ASSERT_TRUE(LostPath());
@@ -133,7 +133,7 @@ TEST_F(OutboundCheckTest, LeadsAgainWhenNobodyIsBetter) {
   EXPECT_FALSE(LostPath());
 }
 
-TEST_F(OutboundCheckTest, OneBlockedNextHopAmongManyConcernsOnlyItsGroups) {
+TEST_F(ConnectFaultCheckTest, OneBlockedNextHopAmongManyConcernsOnlyItsGroups) {
   working_ = {"a:25", "b:25"};
   for (const std::string& name : working_) Reach(name);
   now_ += absl::Minutes(30);
@@ -147,7 +147,7 @@ TEST_F(OutboundCheckTest, OneBlockedNextHopAmongManyConcernsOnlyItsGroups) {
   EXPECT_TRUE(check_.State().better_for.empty());
 }
 
-TEST_F(OutboundCheckTest, ThePathIsLostWhenWhatUsedToAnswerFailsToo) {
+TEST_F(ConnectFaultCheckTest, ThePathIsLostWhenWhatUsedToAnswerFailsToo) {
   for (int i = 0; i < 100; ++i) Reach(format("mx{}:25", i));
   Fail();
   RunFor(absl::Seconds(4));
@@ -157,7 +157,7 @@ TEST_F(OutboundCheckTest, ThePathIsLostWhenWhatUsedToAnswerFailsToo) {
   EXPECT_FALSE(LostPath());
 }
 
-TEST_F(OutboundCheckTest, DeadDomainsDoNotDelayTheExaminationOfAKnownNextHop) {
+TEST_F(ConnectFaultCheckTest, DeadDomainsDoNotDelayTheExaminationOfAKnownNextHop) {
   const auto answers = std::exchange(answers_, {});
   for (int i = 0; i < 100; ++i) Fail(format("dead{}:25", i));
   RunFor(absl::Seconds(1));
@@ -168,7 +168,7 @@ TEST_F(OutboundCheckTest, DeadDomainsDoNotDelayTheExaminationOfAKnownNextHop) {
   EXPECT_TRUE(LostPath());
 }
 
-TEST_F(OutboundCheckTest, ALongOutageDoesNotHideALocalFaultThatFollows) {
+TEST_F(ConnectFaultCheckTest, ALongOutageDoesNotHideALocalFaultThatFollows) {
   Reach("relay:25");
   answers_[2] = answers_[3] = ProbeResult::kNotReached;
   for (int minute = 0; minute < 60; ++minute) {
@@ -181,14 +181,14 @@ TEST_F(OutboundCheckTest, ALongOutageDoesNotHideALocalFaultThatFollows) {
   EXPECT_TRUE(LostPath());
 }
 
-TEST_F(OutboundCheckTest, ManyFailuresCostFewProbes) {
+TEST_F(ConnectFaultCheckTest, ManyFailuresCostFewProbes) {
   for (int i = 0; i < 1000; ++i) Fail(format("mx{}:25", i));
   RunFor(absl::Seconds(4));
   EXPECT_TRUE(LostPath());
   EXPECT_LE(probes_, 12 * 5);
 }
 
-TEST_F(OutboundCheckTest, AHostThatDefersManyDomainsGetsFewProbes) {
+TEST_F(ConnectFaultCheckTest, AHostThatDefersManyDomainsGetsFewProbes) {
   answers_[2] = answers_[3] = ProbeResult::kNotReached;
   for (int minute = 0; minute < 60; ++minute) {
     DeferDomains(minute, minute + 5);
@@ -197,7 +197,7 @@ TEST_F(OutboundCheckTest, AHostThatDefersManyDomainsGetsFewProbes) {
   EXPECT_LE(probes_, 2 * 7);
 }
 
-TEST_F(OutboundCheckTest, AHostThatDefersOnlyThisNodeGetsFewProbes) {
+TEST_F(ConnectFaultCheckTest, AHostThatDefersOnlyThisNodeGetsFewProbes) {
   Reach("same-host:25");
   DeferDomains(0, 20);
   RunFor(absl::Minutes(1));
@@ -210,7 +210,7 @@ TEST_F(OutboundCheckTest, AHostThatDefersOnlyThisNodeGetsFewProbes) {
   EXPECT_FALSE(LostPath());
 }
 
-TEST_F(OutboundCheckTest, MailDoesNotExpireWhileNoPeerAnswers) {
+TEST_F(ConnectFaultCheckTest, MailDoesNotExpireWhileNoPeerAnswers) {
   answers_[2] = ProbeResult::kNoAnswer;
   answers_[3] = ProbeResult::kUnsupported;
   Fail();
@@ -223,7 +223,7 @@ TEST_F(OutboundCheckTest, MailDoesNotExpireWhileNoPeerAnswers) {
   EXPECT_TRUE(MayExpire());
 }
 
-TEST_F(OutboundCheckTest, MailDoesNotExpireOnAnOldResult) {
+TEST_F(ConnectFaultCheckTest, MailDoesNotExpireOnAnOldResult) {
   answers_[2] = answers_[3] = ProbeResult::kNotReached;
   Fail();
   RunFor(absl::Minutes(11));

@@ -16,7 +16,7 @@ namespace {
 
 constexpr absl::Duration kPeerProbeTimeout = absl::Seconds(50);
 constexpr absl::Duration kProbeSlack = absl::Seconds(3);
-// A host that has answered is more likely at fault itself. If its connections stall, PathMonitor
+// A host that has answered is more likely at fault itself. If its connections stall, StallMonitor
 // can move just that mail in this time.
 constexpr absl::Duration kAnsweredHostDelay = absl::Seconds(45);
 
@@ -51,7 +51,7 @@ void WritePathResult(const PathResult& result, peer_call::Probe* probe) {
   probe->set_smtputf8(result.smtputf8);
 }
 
-ProbeResult ProbeResultOf(const absl::StatusOr<PathResult>& answer, const OutboundTarget& target,
+ProbeResult ProbeResultOf(const absl::StatusOr<PathResult>& answer, const ConnectTarget& target,
                           bool took_too_long) {
   if (answer.ok()) {
     return Overcomes(*answer, target.failure ? *target.failure : PathResult())
@@ -65,11 +65,11 @@ ProbeResult ProbeResultOf(const absl::StatusOr<PathResult>& answer, const Outbou
 
 }  // namespace
 
-absl::Duration OutboundMonitor::OnAttempt(const AttemptTask& task, const AttemptReport& report,
-                                          const smtp::RecipientOutcome* refuted,
-                                          const std::function<bool()>& expired) {
+absl::Duration ConnectFaultMonitor::OnAttempt(const AttemptTask& task, const AttemptReport& report,
+                                              const smtp::RecipientOutcome* refuted,
+                                              const std::function<bool()>& expired) {
   if (IsOff() || report.not_sent || report.outcomes.empty()) return absl::ZeroDuration();
-  OutboundTarget target{NextHopName(task), task.destination, task.transaction.reverse_path};
+  ConnectTarget target{NextHopName(task), task.destination, task.transaction.reverse_path};
   const absl::Duration now = parts_.clock.SinceBoot();
   const smtp::RecipientOutcome& first = refuted != nullptr ? *refuted : report.outcomes.front();
   const bool is_tunneled = task.source && !task.source->is_local;
@@ -106,7 +106,7 @@ absl::Duration OutboundMonitor::OnAttempt(const AttemptTask& task, const Attempt
 
 // All destinations behind one smarthost are one next hop for each login. The name is logged, and a
 // user name may be an API key.
-std::string OutboundMonitor::NextHopName(const AttemptTask& task) {
+std::string ConnectFaultMonitor::NextHopName(const AttemptTask& task) {
   const RouteSettings& route =
       task.policy->RouteFor(task.destination, task.transaction.reverse_path);
   return format("{}:{}{}", route.kind == NextHopKind::kMx ? task.destination : route.host,
@@ -114,42 +114,42 @@ std::string OutboundMonitor::NextHopName(const AttemptTask& task) {
                 route.login ? format(" (login {:08x})", Crc32c(route.login->account())) : "");
 }
 
-void OutboundMonitor::OnStall(const AttemptTask& task, std::string why) {
+void ConnectFaultMonitor::OnStall(const AttemptTask& task, std::string why) {
   OnWaiting(task, PathResult(), std::move(why));
 }
 
-void OutboundMonitor::OnLoginFailed(const AttemptTask& task, std::string why) {
+void ConnectFaultMonitor::OnLoginFailed(const AttemptTask& task, std::string why) {
   // Another leader would send from the same address.
   if (task.source && (!task.source->is_local || !task.source->request.pool.empty())) return;
   OnWaiting(task, {smtp::Phase::kAuth}, std::move(why));
 }
 
-void OutboundMonitor::OnWaiting(const AttemptTask& task, const PathResult& failure,
-                                std::string why) {
+void ConnectFaultMonitor::OnWaiting(const AttemptTask& task, const PathResult& failure,
+                                    std::string why) {
   if (IsOff()) return;
-  const OutboundTarget target{NextHopName(task), task.destination, task.transaction.reverse_path,
-                              std::make_shared<const PathResult>(failure)};
+  const ConnectTarget target{NextHopName(task), task.destination, task.transaction.reverse_path,
+                             std::make_shared<const PathResult>(failure)};
   const absl::Duration now = parts_.clock.SinceBoot();
   MutexLock lock(mutex_);
   check_.OnFailed(target, task.group, std::move(why), now);
 }
 
-bool OutboundMonitor::IsIsolatedFault(const std::string& next_hop_name) const {
+bool ConnectFaultMonitor::IsIsolatedFault(const std::string& next_hop_name) const {
   MutexLock lock(mutex_);
   return check_.IsIsolatedFault(next_hop_name);
 }
 
-void OutboundMonitor::OnHandedOver(GroupId group) {
+void ConnectFaultMonitor::OnHandedOver(GroupId group) {
   MutexLock lock(mutex_);
   check_.OnHandedOver(group);
 }
 
-OutboundState OutboundMonitor::State() const {
+ConnectFaultState ConnectFaultMonitor::State() const {
   MutexLock lock(mutex_);
   return check_.State();
 }
 
-void OutboundMonitor::Tick() {
+void ConnectFaultMonitor::Tick() {
   if (IsOff()) return;
   const absl::Duration now = parts_.clock.SinceBoot();
   const std::vector<NodeId> peers = parts_.peers.peers();
@@ -161,8 +161,8 @@ void OutboundMonitor::Tick() {
   for (const ProbeOrder& order : orders) Start(order);
 }
 
-void OutboundMonitor::Probe(NodeId node, RouteProbeTask task, absl::Duration timeout,
-                            std::function<void(absl::StatusOr<PathResult>)> done) {
+void ConnectFaultMonitor::Probe(NodeId node, RouteProbeTask task, absl::Duration timeout,
+                                std::function<void(absl::StatusOr<PathResult>)> done) {
   if (node == self_) return parts_.probe(std::move(task), std::move(done));
   peer_call::Request request;
   request.mutable_probe()->set_destination(task.destination);
@@ -177,7 +177,7 @@ void OutboundMonitor::Probe(NodeId node, RouteProbeTask task, absl::Duration tim
                     });
 }
 
-void OutboundMonitor::Start(const ProbeOrder& order) {
+void ConnectFaultMonitor::Start(const ProbeOrder& order) {
   const auto finish = [this, order,
                        asked = parts_.clock.SinceBoot()](const absl::StatusOr<PathResult>& answer) {
     const absl::Duration now = parts_.clock.SinceBoot();
@@ -185,14 +185,14 @@ void OutboundMonitor::Start(const ProbeOrder& order) {
     MutexLock lock(mutex_);
     check_.OnProbe(order, ProbeResultOf(answer, order.target, took_too_long), now);
   };
-  const OutboundTarget& target = order.target;
+  const ConnectTarget& target = order.target;
   RouteProbeTask task{target.destination, target.sender, parts_.policy.Current()};
   task.envelope = target.failure && target.failure->phase == smtp::Phase::kRcpt;
   task.login = target.failure && target.failure->phase == smtp::Phase::kAuth;
   Probe(order.node, std::move(task), kPeerProbeTimeout, finish);
 }
 
-void OutboundMonitor::Answer(const peer_call::Probe& asked, PeerAnswer reply) {
+void ConnectFaultMonitor::Answer(const peer_call::Probe& asked, PeerAnswer reply) {
   if (IsOff()) return reply(absl::UnimplementedError("this node does not probe"));
   // The default policy would route the mail elsewhere.
   if (!parts_.policy.known()) return reply(absl::UnavailableError("the policy is not known yet"));

@@ -1,6 +1,7 @@
 // node/outbound/paths/connect_fault_monitor.h
-// OutboundMonitor runs an OutboundCheck: it reports attempts to it, carries out its probes here and
-// on other nodes, and probes for the other nodes in turn. On a single node it does nothing.
+// ConnectFaultMonitor runs a ConnectFaultCheck: it reports attempts to it, carries out its probes
+// here and on other nodes, and probes for the other nodes in turn. On a single node it does
+// nothing.
 // Threads:  thread-safe.
 // Lifetime: what Parts refers to outlives it, and it outlives the callbacks of calls and probes.
 // Limits:   kProbesForPeersMax probes for other nodes at a time, and more that only ask DNS.
@@ -24,7 +25,7 @@
 
 namespace holdfast::node {
 
-class OutboundMonitor {
+class ConnectFaultMonitor {
  public:
   struct Parts : NodeEnv {
     // AttemptRunner::ProbeConnection(). Null: nothing is probed.
@@ -32,10 +33,11 @@ class OutboundMonitor {
   };
   static constexpr uint32_t kProbesForPeersMax = 48;
 
-  OutboundMonitor(NodeId self, Parts parts) : self_(self), parts_(std::move(parts)), check_(self) {}
+  ConnectFaultMonitor(NodeId self, Parts parts)
+      : self_(self), parts_(std::move(parts)), check_(self) {}
 
   // `refuted`: a permanent failure of the attempt that another node does not have, or null. Returns
-  // OutboundCheck::ExpiryDelay(); zero unless the failure may be this node's and `expired`.
+  // ConnectFaultCheck::ExpiryDelay(); zero unless the failure may be this node's and `expired`.
   absl::Duration OnAttempt(const AttemptTask& task, const AttemptReport& report,
                            const smtp::RecipientOutcome* refuted,
                            const std::function<bool()>& expired);
@@ -46,7 +48,7 @@ class OutboundMonitor {
   static std::string NextHopName(const AttemptTask& task);
   bool IsIsolatedFault(const std::string& next_hop_name) const;
   void OnHandedOver(GroupId group);
-  OutboundState State() const;
+  ConnectFaultState State() const;
 
   // Call at every tick of the node.
   static constexpr absl::Duration kTickInterval = absl::Milliseconds(250);
@@ -66,7 +68,7 @@ class OutboundMonitor {
   const Parts parts_;
   std::atomic<uint32_t> probes_for_peers_{0};
   mutable Mutex mutex_;
-  OutboundCheck check_ ABSL_GUARDED_BY(mutex_);
+  ConnectFaultCheck check_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace holdfast::node

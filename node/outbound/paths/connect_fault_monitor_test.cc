@@ -9,7 +9,7 @@ namespace holdfast::node {
 namespace {
 
 // Node 1 has failed to connect for mail that is past its expiry, and has asked node 2 for a probe.
-class OutboundMonitorTest : public ::testing::Test {
+class ConnectFaultMonitorTest : public ::testing::Test {
  protected:
   void SetUp() override {
     ASSERT_FALSE(FailsAndMayExpire());
@@ -33,24 +33,24 @@ class OutboundMonitorTest : public ::testing::Test {
   FakePeers peers_{{NodeId{2}}};
   PolicyHolder policy_;
   ManualClock clock_{absl::UnixEpoch()};
-  OutboundMonitor monitor_{NodeId{1},
-                           {TestEnv(peers_, policy_, clock_), [](const auto&, const auto&) {}}};
+  ConnectFaultMonitor monitor_{NodeId{1},
+                               {TestEnv(peers_, policy_, clock_), [](const auto&, const auto&) {}}};
 };
 
-TEST_F(OutboundMonitorTest, ABrokenCallSaysNothingAboutTheNextHop) {
+TEST_F(ConnectFaultMonitorTest, ABrokenCallSaysNothingAboutTheNextHop) {
   ReceiveHeartbeat();
   peers_.Answer(absl::DeadlineExceededError("the connection broke"));
   EXPECT_FALSE(FailsAndMayExpire());
 }
 
-TEST_F(OutboundMonitorTest, APeerThatHasFallenSilentSaysNothingAboutTheNextHop) {
+TEST_F(ConnectFaultMonitorTest, APeerThatHasFallenSilentSaysNothingAboutTheNextHop) {
   ReceiveHeartbeat();
   clock_.Advance(absl::Minutes(1));
   peers_.Answer(absl::DeadlineExceededError("no answer in time"));
   EXPECT_FALSE(FailsAndMayExpire());
 }
 
-TEST_F(OutboundMonitorTest, ARunningPeerWhoseProbeTakesTooLongHasNotReachedIt) {
+TEST_F(ConnectFaultMonitorTest, ARunningPeerWhoseProbeTakesTooLongHasNotReachedIt) {
   clock_.Advance(absl::Minutes(1));
   ReceiveHeartbeat();
   peers_.Answer(absl::DeadlineExceededError("no answer in time"));

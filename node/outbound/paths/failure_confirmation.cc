@@ -7,16 +7,18 @@
 namespace holdfast::node {
 namespace {
 
-constexpr absl::Duration kDnsOpinionTimeout = absl::Seconds(5);
-constexpr absl::Duration kSessionOpinionTimeout = absl::Seconds(15);
-constexpr absl::Duration kOpinionLifetime = absl::Seconds(20);
-constexpr absl::Duration kOpinionWaitMin = absl::Seconds(2);
-constexpr absl::Duration kOpinionWaitMax = absl::Minutes(10);
+constexpr absl::Duration kDnsConfirmationTimeout = absl::Seconds(5);
+constexpr absl::Duration kSessionConfirmationTimeout = absl::Seconds(15);
+constexpr absl::Duration kConfirmationLifetime = absl::Seconds(20);
+constexpr absl::Duration kConfirmationWaitMin = absl::Seconds(2);
+constexpr absl::Duration kConfirmationWaitMax = absl::Minutes(10);
 
-std::string OpinionKey(const AttemptTask& task, const PathResult& failure) {
+std::string ConfirmationKey(const AttemptTask& task, const PathResult& failure) {
   if (failure.phase == smtp::Phase::kRcpt)
-    return OutboundMonitor::NextHopName(task) + " " + SenderDomainOf(task.transaction.reverse_path);
-  return OutboundMonitor::NextHopName(task) + (failure.phase == smtp::Phase::kRoute ? " DNS" : "");
+    return ConnectFaultMonitor::NextHopName(task) + " " +
+           SenderDomainOf(task.transaction.reverse_path);
+  return ConnectFaultMonitor::NextHopName(task) +
+         (failure.phase == smtp::Phase::kRoute ? " DNS" : "");
 }
 
 bool RefutesFailure(const PathResult& probe, const PathResult& failure) {
@@ -31,8 +33,8 @@ bool SharesFailure(const PathResult& probe, const PathResult& failure) {
 
 }  // namespace
 
-void SecondOpinions::Await(const AttemptTask& task, const AttemptReport& report,
-                           std::function<void()> go) {
+void FailureConfirmation::Await(const AttemptTask& task, const AttemptReport& report,
+                                std::function<void()> go) {
   for (const smtp::RecipientOutcome& one : report.outcomes) {
     if (one.outcome != smtp::OutcomeClass::kPermanent || probes_.IsOff()) continue;
     const std::optional<PathResult> failure = PathFailureOf(one, task);
@@ -44,17 +46,18 @@ void SecondOpinions::Await(const AttemptTask& task, const AttemptReport& report,
   go();
 }
 
-SecondOpinions::Round* SecondOpinions::Begin(const AttemptTask& task, const PathResult& failure) {
+FailureConfirmation::Round* FailureConfirmation::Begin(const AttemptTask& task,
+                                                       const PathResult& failure) {
   const absl::Duration now = env_.clock.SinceBoot();
-  const std::string key = OpinionKey(task, failure);
+  const std::string key = ConfirmationKey(task, failure);
   Round next{now, now, now, now};
   if (const auto found = rounds_.find(key); found != rounds_.end()) {
     Round& last = found->second;
     if (last.missing > 0) return &last;
     const bool is_confirmed =
         last.Any(SharesFailure, failure) && !last.Any(RefutesFailure, failure);
-    if (now - last.answered < kOpinionLifetime) return nullptr;
-    if (!is_confirmed && now - last.answered < 2 * kOpinionWaitMax) {
+    if (now - last.answered < kConfirmationLifetime) return nullptr;
+    if (!is_confirmed && now - last.answered < 2 * kConfirmationWaitMax) {
       next.first_asked = last.first_asked;
       if (!last.Any(RefutesFailure, failure) || last.Any(SharesFailure, failure))
         next.unrefuted_since = last.unrefuted_since;
@@ -82,7 +85,7 @@ SecondOpinions::Round* SecondOpinions::Begin(const AttemptTask& task, const Path
         node,
         {task.destination, task.transaction.reverse_path, task.policy, connect,
          failure.phase == smtp::Phase::kRcpt},
-        connect ? kSessionOpinionTimeout : kDnsOpinionTimeout,
+        connect ? kSessionConfirmationTimeout : kDnsConfirmationTimeout,
         [this, &round, node](const absl::StatusOr<PathResult>& answer) {
           env_.apply.Post([this, &round, node, answer] { OnAnswer(round, node, answer); });
         });
@@ -90,7 +93,8 @@ SecondOpinions::Round* SecondOpinions::Begin(const AttemptTask& task, const Path
   return &round;
 }
 
-void SecondOpinions::OnAnswer(Round& round, NodeId node, const absl::StatusOr<PathResult>& answer) {
+void FailureConfirmation::OnAnswer(Round& round, NodeId node,
+                                   const absl::StatusOr<PathResult>& answer) {
   if (node == env_.self) {
     if (answer.ok()) round.own = *answer;
   } else if (answer.ok() ? !answer->is_approximate : !absl::IsUnimplemented(answer.status())) {
@@ -105,17 +109,18 @@ void SecondOpinions::OnAnswer(Round& round, NodeId node, const absl::StatusOr<Pa
   for (const auto& go : std::exchange(round.waiters, {})) go();
 }
 
-std::optional<Unconfirmed> SecondOpinions::Of(const AttemptTask& task, const PathResult& failure,
-                                              bool is_known_domain) const {
+std::optional<Unconfirmed> FailureConfirmation::Of(const AttemptTask& task,
+                                                   const PathResult& failure,
+                                                   bool is_known_domain) const {
   if (probes_.IsOff() || env_.peers.peers().empty()) return std::nullopt;
-  const auto found = rounds_.find(OpinionKey(task, failure));
+  const auto found = rounds_.find(ConfirmationKey(task, failure));
   if (found == rounds_.end() || found->second.missing > 0 ||
-      env_.clock.SinceBoot() > found->second.answered + kOpinionLifetime) {
-    return Unconfirmed{kOpinionWaitMin * (1 << std::min(task.attempts_before, 3U))};
+      env_.clock.SinceBoot() > found->second.answered + kConfirmationLifetime) {
+    return Unconfirmed{kConfirmationWaitMin * (1 << std::min(task.attempts_before, 3U))};
   }
   const Round& round = found->second;
   const absl::Duration waited = round.answered - round.first_asked;
-  const absl::Duration wait = std::clamp(waited, kOpinionLifetime, kOpinionWaitMax);
+  const absl::Duration wait = std::clamp(waited, kConfirmationLifetime, kConfirmationWaitMax);
   // A signature or a conversion can make a message too large for a limit that all nodes see.
   // Likewise, a refusal that this node's own probe does not get is about the mail.
   const bool may_be_about_mail = failure.bytes > 0 || failure.phase == smtp::Phase::kRcpt;

@@ -1,7 +1,7 @@
 // node/outbound/paths/failure_confirmation.h
-// SecondOpinions asks the other nodes before a permanent failure that may be this node's ends mail
-// (PathFailureOf). The attempt waits for their probes, so a mistyped domain still bounces with its
-// first attempt. One round of probes serves all mail for a next hop.
+// FailureConfirmation asks the other nodes before a permanent failure that may be this node's ends
+// mail (PathFailureOf). The attempt waits for their probes, so a mistyped domain still bounces with
+// its first attempt. One round of probes serves all mail for a next hop.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything given outlives it. Stop the apply context before destroying it.
@@ -20,7 +20,7 @@
 
 namespace holdfast::node {
 
-class SecondOpinions {
+class FailureConfirmation {
  public:
   static constexpr size_t kNextHopsMax = 10'000;
   static constexpr size_t kRoundsMax = 32;
@@ -28,7 +28,8 @@ class SecondOpinions {
   static constexpr absl::Duration kUnansweredMax = absl::Minutes(1);
   static constexpr absl::Duration kInconclusiveMax = absl::Hours(1);
 
-  SecondOpinions(const NodeEnv& env, OutboundMonitor& probes) : env_(env), probes_(probes) {}
+  FailureConfirmation(const NodeEnv& env, ConnectFaultMonitor& probes)
+      : env_(env), probes_(probes) {}
 
   // For every attempt. Calls `go` once, inside the call unless the attempt has such a failure.
   void Await(const AttemptTask& task, const AttemptReport& report, std::function<void()> go);
@@ -61,7 +62,7 @@ class SecondOpinions {
   void OnAnswer(Round& round, NodeId node, const absl::StatusOr<PathResult>& answer);
 
   const NodeEnv env_;
-  OutboundMonitor& probes_;
+  ConnectFaultMonitor& probes_;
   std::map<std::string, Round> rounds_;
   size_t running_ = 0;
 };

@@ -10,7 +10,7 @@ namespace holdfast::node {
 namespace {
 
 // Node 1 has found that a domain does not exist.
-class SecondOpinionsTest : public testing::Test {
+class FailureConfirmationTest : public testing::Test {
  protected:
   enum Peer { kAgrees, kFindsHost, kHasNoDns, kTimesOut, kIsDown, kIsOld };
 
@@ -23,7 +23,7 @@ class SecondOpinionsTest : public testing::Test {
     AttemptReport report;
     report.outcomes.push_back({smtp::OutcomeClass::kPermanent, smtp::Phase::kRoute, {}});
     int ended = 0;
-    for (int i = 0; i < 2; ++i) opinions_.Await(task, report, [&] { ++ended; });
+    for (int i = 0; i < 2; ++i) confirmation_.Await(task, report, [&] { ++ended; });
     if (peers_.calls.size() != answers.size()) return "other calls than expected";
     for (const Peer peer : answers) {
       EXPECT_EQ(ended, 0);
@@ -35,7 +35,8 @@ class SecondOpinionsTest : public testing::Test {
       peers_.Answer(answer);
     }
     EXPECT_EQ(ended, 2);
-    const auto doubt = opinions_.Of(task, *PathFailureOf(report.outcomes[0], 0), is_known_domain_);
+    const auto doubt =
+        confirmation_.Of(task, *PathFailureOf(report.outcomes[0], 0), is_known_domain_);
     if (!doubt) return "stands";
     clock_.Advance(doubt->wait);
     return doubt->is_refuted ? "refuted" : "open";
@@ -50,16 +51,16 @@ class SecondOpinionsTest : public testing::Test {
   FakePeers peers_{{NodeId{2}, NodeId{3}}};
   ManualClock clock_{absl::UnixEpoch()};
   const NodeEnv env_ = TestEnv(peers_, clock_);
-  OutboundMonitor probes_{NodeId{1}, {env_, [](const auto&, const auto&) {}}};
-  SecondOpinions opinions_{env_, probes_};
+  ConnectFaultMonitor probes_{NodeId{1}, {env_, [](const auto&, const auto&) {}}};
+  FailureConfirmation confirmation_{env_, probes_};
 };
 
-TEST_F(SecondOpinionsTest, OneConfirmationServesAllMailOfTheDestination) {
+TEST_F(FailureConfirmationTest, OneConfirmationServesAllMailOfTheDestination) {
   EXPECT_EQ(Ask({kTimesOut, kAgrees}), "stands");
   EXPECT_EQ(Ask({}), "stands");
 }
 
-TEST_F(SecondOpinionsTest, ANodeThatFindsAHostOutweighsOneThatAgreesOnlyForAKnownDomain) {
+TEST_F(FailureConfirmationTest, ANodeThatFindsAHostOutweighsOneThatAgreesOnlyForAKnownDomain) {
   for (int i = 0; i < 20; ++i) ASSERT_EQ(Ask({kIsDown, kFindsHost}), "refuted");
   EXPECT_EQ(Ask({kIsDown, kIsOld}), "open");
   EXPECT_EQ(MinutesUntilItStands({kAgrees, kFindsHost}), 50);
@@ -67,7 +68,7 @@ TEST_F(SecondOpinionsTest, ANodeThatFindsAHostOutweighsOneThatAgreesOnlyForAKnow
   EXPECT_EQ(Ask({}), "refuted");
 }
 
-TEST_F(SecondOpinionsTest, MailDoesNotWaitForAConfirmationForever) {
+TEST_F(FailureConfirmationTest, MailDoesNotWaitForAConfirmationForever) {
   EXPECT_EQ(MinutesUntilItStands({kIsDown, kIsDown}), 1);
   clock_.Advance(absl::Hours(1));
   EXPECT_EQ(MinutesUntilItStands({kHasNoDns, kTimesOut}), 60);
@@ -136,7 +137,7 @@ TEST(FailureTypesTest, AFailureInEveryPhaseIsComparedWithOtherNodes) {
       case kData:
       case kContent:
       case kFinalDot:
-        EXPECT_NE(FindUnanswered(report), nullptr) << "PathMonitor repeats these stages";
+        EXPECT_NE(FindUnanswered(report), nullptr) << "StallMonitor repeats these stages";
     }
   }
 }

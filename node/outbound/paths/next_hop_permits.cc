@@ -11,22 +11,22 @@
 
 namespace holdfast::node {
 
-bool NextHopEntry::IsPaused(std::string_view destination, const queue::Originator& mailer,
-                            uint64_t attempt_id) const {
+bool NextHopPermits::IsPaused(std::string_view destination, const queue::Originator& mailer,
+                              uint64_t attempt_id) const {
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
   const Pause* const pause = PauseOf(*policy, next_hops_, destination, &mailer, clock_.Now());
   return pause != nullptr && !(pause->is_tested() && trials_.IsTrial(attempt_id));
 }
 
-std::string NextHopEntry::WhyGivenUp(const queue::Grant& grant,
-                                     const queue::Originator& mailer) const {
+std::string NextHopPermits::WhyGivenUp(const queue::Grant& grant,
+                                       const queue::Originator& mailer) const {
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
   const Pause* const pause = PauseOf(*policy, next_hops_, grant.destination, &mailer, clock_.Now());
   const bool is_ours = pause != nullptr && pause->actor == kPausedByNode;
   return is_ours ? pause->reason : grant.failed_already;
 }
 
-AttemptSlot NextHopEntry::SlotOf(const queue::Grant& grant, const queue::Originator& mailer) {
+AttemptSlot NextHopPermits::SlotOf(const queue::Grant& grant, const queue::Originator& mailer) {
   AttemptSlot slot;
   slot.place = grant.next_hop ? grant.next_hop->key.text() : grant.destination;
   slot.number = grant.next_hop ? grant.next_hop_slot : grant.slot;
@@ -45,9 +45,9 @@ AttemptSlot NextHopEntry::SlotOf(const queue::Grant& grant, const queue::Origina
   return slot;
 }
 
-NextHopAnswer NextHopEntry::Enter(const queue::UnitKey& key, uint64_t attempt_id,
-                                  const std::string& destination, const queue::Originator& mailer,
-                                  const std::string& has_permit_for, const NextHopSite& site) {
+NextHopAnswer NextHopPermits::Enter(const queue::UnitKey& key, uint64_t attempt_id,
+                                    const std::string& destination, const queue::Originator& mailer,
+                                    const std::string& has_permit_for, const NextHopSite& site) {
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
   const std::optional<queue::NextHopLimits> place =
       next_hops_.Learn(*policy, policy->RouteFor(destination, mailer.sender), destination, site);

@@ -1,5 +1,5 @@
 // node/outbound/paths/next_hop_permits.h
-// NextHopEntry enforces next-hop limits for one group's attempts. If the next hop is known, the
+// NextHopPermits enforces next-hop limits for one group's attempts. If the next hop is known, the
 // scheduler takes its permit before granting the attempt. An attempt that finds another next hop in
 // DNS asks here before connecting. Without a permit, or if that next hop is paused, it ends as not
 // sent: that does not count against the message, and the scheduler then waits for the permit.
@@ -25,10 +25,10 @@ namespace holdfast::node {
 struct Pause;
 class PauseTrials;
 
-class NextHopEntry {
+class NextHopPermits {
  public:
-  NextHopEntry(queue::Scheduler& scheduler, NextHops& next_hops, const PolicyHolder& policy,
-               Context& apply, const Clock& clock, const PauseTrials& trials)
+  NextHopPermits(queue::Scheduler& scheduler, NextHops& next_hops, const PolicyHolder& policy,
+                 Context& apply, const Clock& clock, const PauseTrials& trials)
       : scheduler_(scheduler),
         next_hops_(next_hops),
         policy_(policy),

@@ -20,7 +20,7 @@ uint64_t MailboxHashOf(const AttemptTask& task) {
 
 }  // namespace
 
-bool ReceiverEntry::Enter(AttemptTask& task, bool has_source, const TakeTurn& take_turn) {
+bool ReceiverPermits::Enter(AttemptTask& task, bool has_source, const TakeTurn& take_turn) {
   const RouteSettings& route = task.policy->RouteFor(task.destination, task.mailer.sender);
   std::optional<queue::Receiver> receiver =
       parts_.next_hops.ReceiverOf(*task.policy, route, task.destination);
@@ -52,8 +52,8 @@ bool ReceiverEntry::Enter(AttemptTask& task, bool has_source, const TakeTurn& ta
   return true;
 }
 
-bool ReceiverEntry::Prepare(const std::shared_ptr<AttemptTask>& task, bool has_source,
-                            TakeTurn take_turn) {
+bool ReceiverPermits::Prepare(const std::shared_ptr<AttemptTask>& task, bool has_source,
+                              TakeTurn take_turn) {
   task->receiver = std::make_shared<ReceiverUse>();
   if (!Enter(*task, has_source, take_turn)) return false;
   task->slot.warm &= task->lease() != nullptr && task->lease()->may_be_open;
@@ -74,7 +74,7 @@ bool ReceiverEntry::Prepare(const std::shared_ptr<AttemptTask>& task, bool has_s
   return true;
 }
 
-std::optional<std::string> ReceiverEntry::SkipRepeat(AttemptTask& task) {
+std::optional<std::string> ReceiverPermits::SkipRepeat(AttemptTask& task) {
   if (task.lease() == nullptr || task.attempts_before == 0 || task.tests_first_hop)
     return std::nullopt;
   queue::ReceiverLimits& limits = parts_.permits.receivers();
@@ -88,7 +88,7 @@ std::optional<std::string> ReceiverEntry::SkipRepeat(AttemptTask& task) {
   return reply;
 }
 
-void ReceiverEntry::Finish(const AttemptTask& task, queue::ReceiverFeedback feedback) {
+void ReceiverPermits::Finish(const AttemptTask& task, queue::ReceiverFeedback feedback) {
   if (task.receiver == nullptr || std::exchange(task.receiver->is_returned, true)) return;
   const queue::ReceiverLease* const lease = task.lease();
   if (lease == nullptr) return;
@@ -110,14 +110,14 @@ void ReceiverEntry::Finish(const AttemptTask& task, queue::ReceiverFeedback feed
        {"reason", limit.reply()}});
 }
 
-void ReceiverEntry::Reset(const std::string& destination, const std::string& sender) {
+void ReceiverPermits::Reset(const std::string& destination, const std::string& sender) {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const std::optional<queue::Receiver> receiver =
       parts_.next_hops.ReceiverOf(*policy, policy->RouteFor(destination, sender), destination);
   if (receiver) parts_.permits.ResetReceiver(receiver->id);
 }
 
-void ReceiverEntry::Tick() {
+void ReceiverPermits::Tick() {
   const std::shared_ptr<const AddressClaims> claims = parts_.holders.Current();
   for (const auto& [ip, holders] : claims->own) {
     if (std::ranges::count(holders, parts_.self, &AddressHolder::node) > 0)
@@ -150,7 +150,7 @@ void ReceiverEntry::Tick() {
   usage_ = limits.Usage(kReceiversPerBeatMax);
 }
 
-void ReceiverEntry::AddToBeat(peer_call::Beat* beat) const {
+void ReceiverPermits::AddToBeat(peer_call::Beat* beat) const {
   MutexLock lock(mutex_);
   beat->mutable_receiver_usage()->Add(usage_.begin(), usage_.end());
 }

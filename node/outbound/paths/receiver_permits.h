@@ -1,5 +1,5 @@
 // node/outbound/paths/receiver_permits.h
-// ReceiverEntry keeps attempts within the adaptive limits of their receivers
+// ReceiverPermits keeps attempts within the adaptive limits of their receivers
 // (queue/schedule/receiver_limits.h), and reports their results there. It also exchanges with the
 // other nodes which addresses are in use where, and spreads new mail over all groups while this
 // node's address cannot keep up.
@@ -23,7 +23,7 @@
 
 namespace holdfast::node {
 
-class ReceiverEntry {
+class ReceiverPermits {
  public:
   struct Parts : NodeEnv {
     queue::AttemptPermits& permits;
@@ -31,12 +31,13 @@ class ReceiverEntry {
     AddressHolders& holders;
     LeaderTable& leaders;
   };
-  explicit ReceiverEntry(const Parts& parts) : parts_(parts) {}
+  explicit ReceiverPermits(const Parts& parts) : parts_(parts) {}
 
   // As Scheduler::EnterReceiver() for the attempt.
   using TakeTurn = std::function<bool(const std::string& receiver)>;
   // Takes the lease now if the receiver is known, and otherwise when the attempt has looked up its
-  // hosts. Call after SourceEntry::Prepare(), with its result. False: the attempt must not begin.
+  // hosts. Call after SourceAssignment::Prepare(), with its result. False: the attempt must not
+  // begin.
   bool Prepare(const std::shared_ptr<AttemptTask>& task, bool has_source, TakeTurn take_turn);
   // Call after Prepare(). If the mail is to leave the probe of a closed receiver to mail that was
   // not refused yet, returns the reply with which it is deferred instead.

@@ -118,8 +118,9 @@ std::optional<absl::Duration> RouteFallbacks::Suspect(const AttemptTask& task,
   const std::string reason = format("its mail goes to the fallback {}. Cause: {}",
                                     HostPortName(route.fallback->host, route.fallback->port),
                                     smtp::Printable(why, kFallbackReplyBytesMax));
-  suspicions_.try_emplace(scope.RecordName(),
-                          Suspicion{scope, test, reason, OutboundMonitor::NextHopName(task), now});
+  suspicions_.try_emplace(
+      scope.RecordName(),
+      Suspicion{scope, test, reason, ConnectFaultMonitor::NextHopName(task), now});
   return test.interval / kSuspicionsPerInterval + 4 * kTickInterval;
 }
 
@@ -235,8 +236,8 @@ bool RouteFallbacks::Advance(const PolicySnapshot& policy, const Suspicion& susp
   if ((former != nullptr && former->until >= suspicion.since) || age > absl::Minutes(2))
     return true;
   absl::Duration delay = suspicion.test.interval / kSuspicionsPerInterval;
-  if (parts_.outbound.IsIsolatedFault(suspicion.outbound_name) ||
-      !parts_.outbound.State().lost_path.empty())
+  if (parts_.connect_faults.IsIsolatedFault(suspicion.next_hop_name) ||
+      !parts_.connect_faults.State().lost_path.empty())
     delay += kOwnFaultDelay;
   if (age >= delay || suspicion.is_proven)
     pause_store_.Begin(suspicion.scope, kFallbackDuration, suspicion.reason, suspicion.test);

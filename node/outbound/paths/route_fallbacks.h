@@ -32,7 +32,7 @@ class RouteFallbacks {
   struct Parts : NodeEnv {
     AttemptRunner& runner;
     ProviderAuthGate& logins;
-    const OutboundMonitor& outbound;
+    const ConnectFaultMonitor& connect_faults;
     RecentSuccesses& successes;
     std::function<void(GroupId, const std::set<std::string>& queue_ids)> retry = nullptr;
   };
@@ -60,7 +60,7 @@ class RouteFallbacks {
     PausedMail scope;
     PauseTest test;
     std::string reason;
-    std::string outbound_name;
+    std::string next_hop_name;
     absl::Time since;
     bool is_proven = false;
   };

@@ -61,7 +61,7 @@ std::string ReceiverName(const PolicySnapshot& policy, const std::string& destin
 
 }  // namespace
 
-std::optional<std::string> SourceEntry::PoolFor(const Mail& mail, const NextHopSite& site) {
+std::optional<std::string> SourceAssignment::PoolFor(const Mail& mail, const NextHopSite& site) {
   const PolicySettings& policy = mail.policy->settings();
   const bool has_stream = !mail.stream.empty() && mail.policy->Hosted(mail.destination) == nullptr;
   const StreamSettings* const stream = has_stream ? FindStream(policy, mail.stream) : nullptr;
@@ -81,7 +81,7 @@ std::optional<std::string> SourceEntry::PoolFor(const Mail& mail, const NextHopS
   return name;
 }
 
-MailPath SourceEntry::PathTo(const Mail& mail, const std::optional<NextHopSite>& site) {
+MailPath SourceAssignment::PathTo(const Mail& mail, const std::optional<NextHopSite>& site) {
   MailPath path{mail.destination};
   const RouteSettings& route = mail.policy->RouteFor(mail.destination, mail.sender);
   if (route.kind != NextHopKind::kMx) path.hop = HostPortName(route.host, route.port);
@@ -111,7 +111,7 @@ MailPath SourceEntry::PathTo(const Mail& mail, const std::optional<NextHopSite>&
   return path;
 }
 
-std::string SourceEntry::NameOn(const MailPath& path, const Source& source) {
+std::string SourceAssignment::NameOn(const MailPath& path, const Source& source) {
   std::string plain = source.ip->ToString();
   const NodeId holder = path.HolderOf(plain);
   if (path.pooled || holder == source.holder) return plain;
@@ -120,7 +120,7 @@ std::string SourceEntry::NameOn(const MailPath& path, const Source& source) {
   return holder != NodeId{} || path.HolderOf(shared) != NodeId{} ? shared : plain;
 }
 
-MailPath SourceEntry::PathOf(const AttemptTask& task) {
+MailPath SourceAssignment::PathOf(const AttemptTask& task) {
   const Mail mail{
       task.policy, task.mailer.subqueue.stream, task.destination, task.mailer.sender, {}};
   const RouteSettings& route = task.policy->RouteFor(mail.destination, mail.sender);
@@ -129,7 +129,7 @@ MailPath SourceEntry::PathOf(const AttemptTask& task) {
   return path;
 }
 
-bool SourceEntry::Attach(Source* source) {
+bool SourceAssignment::Attach(Source* source) {
   source->is_local = source->holder == parts_.self;
   if (!source->is_local) source->tunnel = &parts_.pools.tunnels().Through(source->holder);
   if (!source->request.pool.empty()) return true;
@@ -145,7 +145,7 @@ bool SourceEntry::Attach(Source* source) {
   return false;
 }
 
-std::vector<Source> SourceEntry::SourcesOf(const AttemptTask& task) {
+std::vector<Source> SourceAssignment::SourcesOf(const AttemptTask& task) {
   const Mail mail{
       task.policy, task.mailer.subqueue.stream, task.destination, task.mailer.sender, {}};
   const RouteSettings& route = task.policy->RouteFor(mail.destination, mail.sender);
@@ -172,14 +172,14 @@ std::vector<Source> SourceEntry::SourcesOf(const AttemptTask& task) {
   return sources;
 }
 
-bool SourceEntry::TunnelFailed(const Source& source, absl::Time since) const {
+bool SourceAssignment::TunnelFailed(const Source& source, absl::Time since) const {
   return source.tunnel != nullptr &&
          parts_.pools.tunnels().FailedWithin(
              source.holder, parts_.clock.Now() - since + TunnelClient::kFailurePause);
 }
 
-void SourceEntry::Restrict(const Mail& mail, const MailPath& path, const Source& source,
-                           SourceRequest* request, const Pause** blocking) const {
+void SourceAssignment::Restrict(const Mail& mail, const MailPath& path, const Source& source,
+                                SourceRequest* request, const Pause** blocking) const {
   const absl::Time now = parts_.clock.Now();
   std::vector<const Pause*> pauses = PausesOnPath(*mail.policy, path, {});
   std::erase_if(pauses, [&](const Pause* one) {
@@ -202,8 +202,8 @@ void SourceEntry::Restrict(const Mail& mail, const MailPath& path, const Source&
                                             : std::vector{source.trial};
 }
 
-std::string SourceEntry::RestrictToLogin(const Mail& mail, const NextHopSite& site,
-                                         SourceRequest* request) {
+std::string SourceAssignment::RestrictToLogin(const Mail& mail, const NextHopSite& site,
+                                              SourceRequest* request) {
   const RouteSettings& route = mail.policy->RouteFor(mail.destination, mail.sender);
   if (!route.login || parts_.logins == nullptr) return "";
   request->usable = PathTo(mail, site).addresses;
@@ -216,7 +216,7 @@ std::string SourceEntry::RestrictToLogin(const Mail& mail, const NextHopSite& si
   return reason;
 }
 
-void SourceEntry::ChooseNode(const Mail& mail, const NextHopSite& site, Source* source) {
+void SourceAssignment::ChooseNode(const Mail& mail, const NextHopSite& site, Source* source) {
   source->decided = true;
   const MailPath path = PathTo(mail, site);
   SourceRequest request;
@@ -238,7 +238,8 @@ void SourceEntry::ChooseNode(const Mail& mail, const NextHopSite& site, Source* 
   if (Attach(&chosen)) *source = std::move(chosen);
 }
 
-std::optional<SourceRequest> SourceEntry::RequestFor(const Mail& mail, const NextHopSite& site) {
+std::optional<SourceRequest> SourceAssignment::RequestFor(const Mail& mail,
+                                                          const NextHopSite& site) {
   if (mail.stream.empty() || mail.policy->Hosted(mail.destination) != nullptr) return std::nullopt;
   const std::optional<std::string> pool = PoolFor(mail, site);
   const RouteSettings& route = mail.policy->RouteFor(mail.destination, mail.sender);
@@ -259,8 +260,8 @@ std::optional<SourceRequest> SourceEntry::RequestFor(const Mail& mail, const Nex
   return request;
 }
 
-void SourceEntry::BarStream(const Mail& mail, const SourceRequest& request,
-                            const SourceSelector::Choice& choice) {
+void SourceAssignment::BarStream(const Mail& mail, const SourceRequest& request,
+                                 const SourceSelector::Choice& choice) {
   const absl::Duration until =
       parts_.permits.now() + std::clamp(choice.wait, kSourceBarMin, kSourceBarMax);
   const auto bar = [&](const std::string& place) {
@@ -279,9 +280,9 @@ void SourceEntry::BarStream(const Mail& mail, const SourceRequest& request,
   }
 }
 
-SourceSelector::Choice SourceEntry::Choose(const Mail& mail, const SourceRequest& request,
-                                           const command::SourceHistory& history,
-                                           const std::optional<smtp::IpAddress>& connected) {
+SourceSelector::Choice SourceAssignment::Choose(const Mail& mail, const SourceRequest& request,
+                                                const command::SourceHistory& history,
+                                                const std::optional<smtp::IpAddress>& connected) {
   const PoolSettings& pools = *mail.policy->settings().pools;
   const std::optional<queue::Receiver> receiver = parts_.next_hops.ReceiverOf(
       *mail.policy, mail.policy->RouteFor(mail.destination, mail.sender), mail.destination);
@@ -298,7 +299,7 @@ SourceSelector::Choice SourceEntry::Choose(const Mail& mail, const SourceRequest
   return choice;
 }
 
-absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Source* source) {
+absl::Status SourceAssignment::Decide(const Mail& mail, const NextHopSite& site, Source* source) {
   std::optional<SourceRequest> request = RequestFor(mail, site);
   if (!request) {
     ChooseNode(mail, site, source);
@@ -344,7 +345,7 @@ absl::Status SourceEntry::Decide(const Mail& mail, const NextHopSite& site, Sour
   return absl::OkStatus();
 }
 
-bool SourceEntry::Prepare(AttemptTask& task) {
+bool SourceAssignment::Prepare(AttemptTask& task) {
   const Mail mail{task.policy, task.mailer.subqueue.stream, task.destination, task.mailer.sender,
                   task.slot,   task.attempts_before};
   const RouteSettings& route = task.policy->RouteFor(mail.destination, mail.sender);
@@ -361,8 +362,8 @@ bool SourceEntry::Prepare(AttemptTask& task) {
   return true;
 }
 
-SourceFacts SourceEntry::Observe(const AttemptTask& task, const AttemptReport& report,
-                                 bool is_wide) {
+SourceFacts SourceAssignment::Observe(const AttemptTask& task, const AttemptReport& report,
+                                      bool is_wide) {
   Source& source = *task.source;
   if (!source.is_shaped() || report.not_sent || report.waits_for_next_hop) return {};
   const bool tunnel_failed = TunnelFailed(source, source.chosen);

@@ -1,5 +1,5 @@
 // node/outbound/paths/source_assignment.h
-// SourceEntry gives attempts with mail in a stream their source address, and translates their
+// SourceAssignment gives attempts with mail in a stream their source address, and translates their
 // reports for the SourceSelector. If no address may send, it bars the stream's route to that
 // receiver in the scheduler, so the mail waits without attempts and without writes. Other mail gets
 // the address of another node while this node's is refused or paused (wide_refusals.h).
@@ -30,7 +30,7 @@ namespace holdfast::node {
 class Pools;
 class ProviderAuthGate;
 
-class SourceEntry {
+class SourceAssignment {
  public:
   struct Parts : NodeEnv {
     Pools& pools;
@@ -38,7 +38,7 @@ class SourceEntry {
     const NextHops& next_hops;
     const ProviderAuthGate* logins = nullptr;  // Null: no route has a login.
   };
-  explicit SourceEntry(const Parts& parts) : parts_(parts) {}
+  explicit SourceAssignment(const Parts& parts) : parts_(parts) {}
 
   // Decides `task.source` now if the next hop is known, and otherwise when the attempt has looked
   // it up. False: the attempt must not begin.

@@ -16,7 +16,7 @@ constexpr absl::Duration kPathLifetime = absl::Minutes(10);
 
 }  // namespace
 
-void PathCheck::OnFailure(const PathKey& key, PathFailure failure, absl::Duration now) {
+void StallCheck::OnFailure(const PathKey& key, StallFailure failure, absl::Duration now) {
   if (paths_.size() >= kPathsMax && !paths_.contains(key)) {
     paths_.erase(std::ranges::min_element(paths_, {}, [](const auto& one) {
       return std::pair(one.second.round.has_value(), one.second.last_failed);
@@ -35,8 +35,8 @@ void PathCheck::OnFailure(const PathKey& key, PathFailure failure, absl::Duratio
   if (is_second_after_dot && now >= path.due) Confirm(key, path, 1, now);
 }
 
-void PathCheck::OnWork(const PathKey& key, const PathReach& reach, bool prompt,
-                       absl::Duration now) {
+void StallCheck::OnWork(const PathKey& key, const PathReach& reach, bool prompt,
+                        absl::Duration now) {
   PathReach& most = worked_[key.address];
   most = {std::max(most.phase, reach.phase), std::max(most.bytes, reach.bytes)};
   const auto found = paths_.find(key);
@@ -50,15 +50,15 @@ void PathCheck::OnWork(const PathKey& key, const PathReach& reach, bool prompt,
   path.due = std::min(path.due, now + kPathBackoffMin);
 }
 
-void PathCheck::Close(Path& path, absl::Duration now) {
+void StallCheck::Close(Path& path, absl::Duration now) {
   path.failure.reset();
   path.round.reset();
   path.backoff = std::clamp(2 * path.backoff, kPathBackoffMin, kPathBackoffMax);
   path.due = now + path.backoff;
 }
 
-void PathCheck::Order(const PathKey& key, Path& path, absl::Duration now,
-                      std::vector<PathOrder>* orders) {
+void StallCheck::Order(const PathKey& key, Path& path, absl::Duration now,
+                       std::vector<StallOrder>* orders) {
   Round& round = *path.round;
   round.number = ++turns_;
   const auto order = [&](size_t source, absl::Duration timeout) {
@@ -70,8 +70,8 @@ void PathCheck::Order(const PathKey& key, Path& path, absl::Duration now,
   for (size_t i = 1; i <= path.failure->witnesses; ++i) order(i, kWitnessTimeout);
 }
 
-std::vector<PathOrder> PathCheck::Next(absl::Duration now,
-                                       const std::function<bool(const PathFailure&)>& may_probe) {
+std::vector<StallOrder> StallCheck::Next(
+    absl::Duration now, const std::function<bool(const StallFailure&)>& may_probe) {
   std::erase_if(paths_,
                 [now](const auto& one) { return now - one.second.last_failed > kPathLifetime; });
   std::vector<Path*> due;
@@ -90,20 +90,20 @@ std::vector<PathOrder> PathCheck::Next(absl::Duration now,
   });
   due.resize(std::min(due.size(), kRoundsMax - rounds));
   for (Path* path : due) path->round = Round();
-  std::vector<PathOrder> orders;
+  std::vector<StallOrder> orders;
   for (auto& [key, path] : paths_) {
     if (path.round && path.round->running == 0) Order(key, path, now, &orders);
   }
   return orders;
 }
 
-bool PathCheck::Awaits(const PathOrder& order) const {
+bool StallCheck::Awaits(const StallOrder& order) const {
   const auto found = paths_.find(order.key);
   if (found == paths_.end() || !found->second.round) return false;
   return found->second.round->number == order.round && found->second.round->running > 0;
 }
 
-void PathCheck::OnProbe(const PathOrder& order, StageResult result, absl::Duration now) {
+void StallCheck::OnProbe(const StallOrder& order, StageResult result, absl::Duration now) {
   if (!Awaits(order)) return;
   Path& path = paths_.at(order.key);
   Round& round = *path.round;
@@ -125,8 +125,8 @@ void PathCheck::OnProbe(const PathOrder& order, StageResult result, absl::Durati
   }
 }
 
-void PathCheck::Confirm(const PathKey& key, Path& path, size_t witness, absl::Duration now) {
-  PathFinding finding{key, *path.failure, witness};
+void StallCheck::Confirm(const PathKey& key, Path& path, size_t witness, absl::Duration now) {
+  StallFinding finding{key, *path.failure, witness};
   path.backoff = absl::ZeroDuration();
   Close(path, now);
   path.is_faulty = true;

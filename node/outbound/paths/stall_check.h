@@ -1,5 +1,5 @@
 // node/outbound/paths/stall_check.h
-// PathCheck decides whether attempts stall or break because of the node that they leave from. The
+// StallCheck decides whether attempts stall or break because of the node that they leave from. The
 // rule is the same for every cause: the address fails repeatedly at a stage that another node's
 // address, the *witness*, passes at the same host. Finished work of the address refutes that.
 //
@@ -7,8 +7,8 @@
 // needed. After the dot only real mail can be compared, which the caller does.
 //
 //   check.OnFailure(key, failure, now);   // or OnWork(), for each attempt
-//   for (const PathOrder& order : check.Next(now, ...)) ... check.OnProbe(order, result, now);
-//   for (const PathFinding& finding : check.TakeFindings()) ...
+//   for (const StallOrder& order : check.Next(now, ...)) ... check.OnProbe(order, result, now);
+//   for (const StallFinding& finding : check.TakeFindings()) ...
 //
 // Threads: thread-compatible. Pure; all times are Clock::SinceBoot().
 // Limits:  the constants below.
@@ -31,7 +31,7 @@
 
 namespace holdfast::node {
 
-struct PathSample;  // What the caller needs for a probe.
+struct StallSample;  // What the caller needs for a probe.
 
 struct PathKey {
   std::string address;
@@ -48,31 +48,31 @@ struct PathReach {
   }
 };
 
-struct PathFailure {
+struct StallFailure {
   PathReach reach;
   std::string queue_id;
   // Sources are numbered: 0 is the suspect, and the witnesses follow. After the final dot, witness
   // 1 has delivered other mail meanwhile.
   size_t witnesses = 0;
-  std::shared_ptr<const PathSample> sample = nullptr;
+  std::shared_ptr<const StallSample> sample = nullptr;
 };
 
-struct PathOrder {
+struct StallOrder {
   PathKey key;
   uint64_t round = 0;
   size_t source = 0;
   absl::Duration timeout;
-  std::shared_ptr<const PathSample> sample;
+  std::shared_ptr<const StallSample> sample;
   absl::Duration started;  // A caller that delays the probe updates this.
 };
 
-struct PathFinding {
+struct StallFinding {
   PathKey key;  // The hop is "*" if the address fails at kHopsToWiden next hops and works at none.
-  PathFailure failure;
+  StallFailure failure;
   size_t witness = 0;
 };
 
-class PathCheck {
+class StallCheck {
  public:
   static constexpr size_t kPathsMax = 2000;
   static constexpr size_t kRoundsMax = 16;
@@ -80,17 +80,17 @@ class PathCheck {
   static constexpr absl::Duration kWitnessTimeout = absl::Seconds(30);
 
   bool empty() const { return paths_.empty(); }
-  void OnFailure(const PathKey& key, PathFailure failure, absl::Duration now);
+  void OnFailure(const PathKey& key, StallFailure failure, absl::Duration now);
   // `prompt`: the attempt has not stalled, so the next failure is examined soon.
   void OnWork(const PathKey& key, const PathReach& reach, bool prompt, absl::Duration now);
 
   // The probes to start; each must be followed by one OnProbe(). Call about once a second.
-  std::vector<PathOrder> Next(absl::Duration now,
-                              const std::function<bool(const PathFailure&)>& may_probe);
+  std::vector<StallOrder> Next(absl::Duration now,
+                               const std::function<bool(const StallFailure&)>& may_probe);
   // False: its result would be ignored, so the probe need not start.
-  bool Awaits(const PathOrder& order) const;
-  void OnProbe(const PathOrder& order, StageResult result, absl::Duration now);
-  std::vector<PathFinding> TakeFindings() { return std::exchange(findings_, {}); }
+  bool Awaits(const StallOrder& order) const;
+  void OnProbe(const StallOrder& order, StageResult result, absl::Duration now);
+  std::vector<StallFinding> TakeFindings() { return std::exchange(findings_, {}); }
 
  private:
   struct Round {
@@ -102,7 +102,7 @@ class PathCheck {
     absl::Duration failed_for;
   };
   struct Path {
-    std::optional<PathFailure> failure;  // Neither refuted nor examined yet.
+    std::optional<StallFailure> failure;  // Neither refuted nor examined yet.
     absl::Duration last_failed;
     absl::Duration due;
     absl::Duration backoff;
@@ -112,13 +112,13 @@ class PathCheck {
     bool works_elsewhere = false;  // Since its failure.
   };
 
-  void Order(const PathKey& key, Path& path, absl::Duration now, std::vector<PathOrder>* orders);
+  void Order(const PathKey& key, Path& path, absl::Duration now, std::vector<StallOrder>* orders);
   void Confirm(const PathKey& key, Path& path, size_t witness, absl::Duration now);
   static void Close(Path& path, absl::Duration now);
 
   std::map<PathKey, Path> paths_;
   std::map<std::string, PathReach> worked_;  // By address: the most since the last Next().
-  std::vector<PathFinding> findings_;
+  std::vector<StallFinding> findings_;
   uint64_t turns_ = 0;
 };
 

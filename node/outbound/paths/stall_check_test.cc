@@ -5,7 +5,7 @@
 namespace holdfast::node {
 namespace {
 
-class PathCheckTest : public ::testing::Test {
+class StallCheckTest : public ::testing::Test {
  protected:
   static constexpr absl::Duration kNever = absl::InfiniteDuration();
 
@@ -19,7 +19,7 @@ class PathCheckTest : public ::testing::Test {
   // Returns the hop and the witness of each finding.
   std::string RunFor(int seconds) {
     for (int i = 0; i < seconds; ++i) {
-      for (const PathOrder& order : check_.Next(now_, [](const PathFailure&) { return true; })) {
+      for (const StallOrder& order : check_.Next(now_, [](const StallFailure&) { return true; })) {
         ++probes_;
         const absl::Duration takes = takes_[order.source];
         const auto result = takes < order.timeout ? StageResult::kPassed : StageResult::kUnanswered;
@@ -32,26 +32,26 @@ class PathCheckTest : public ::testing::Test {
       }
     }
     std::string found;
-    for (const PathFinding& one : check_.TakeFindings()) {
+    for (const StallFinding& one : check_.TakeFindings()) {
       found.append(one.key.hop).append(std::to_string(one.witness));
     }
     return found;
   }
 
-  PathCheck check_;
+  StallCheck check_;
   absl::Duration now_ = absl::Hours(1);
   std::vector<absl::Duration> takes_ = {kNever, absl::ZeroDuration(), absl::ZeroDuration()};
-  std::multimap<absl::Duration, std::pair<PathOrder, StageResult>> running_;
+  std::multimap<absl::Duration, std::pair<StallOrder, StageResult>> running_;
   size_t probes_ = 0;
 };
 
-TEST_F(PathCheckTest, OneWorkingWitnessIsEnough) {
+TEST_F(StallCheckTest, OneWorkingWitnessIsEnough) {
   takes_[1] = kNever;
   Fail();
   EXPECT_EQ(RunFor(15), "a2");
 }
 
-TEST_F(PathCheckTest, AHostThatIsSlowForAllIsProbedWithBackoff) {
+TEST_F(StallCheckTest, AHostThatIsSlowForAllIsProbedWithBackoff) {
   takes_ = {absl::Seconds(24), absl::Seconds(20), absl::Seconds(20)};
   for (int minute = 0; minute < 60; ++minute) {
     Fail();
@@ -60,7 +60,7 @@ TEST_F(PathCheckTest, AHostThatIsSlowForAllIsProbedWithBackoff) {
   EXPECT_LT(probes_, 50U);
 }
 
-TEST_F(PathCheckTest, AHostThatGoesDownMeanwhileBlamesNobody) {
+TEST_F(StallCheckTest, AHostThatGoesDownMeanwhileBlamesNobody) {
   takes_ = {kNever, absl::Seconds(6), absl::Seconds(6)};
   Fail();
   RunFor(7);
@@ -68,7 +68,7 @@ TEST_F(PathCheckTest, AHostThatGoesDownMeanwhileBlamesNobody) {
   EXPECT_EQ(RunFor(120), "");
 }
 
-TEST_F(PathCheckTest, OnlyAMessageOfTheSameSizeRefutesAFailure) {
+TEST_F(StallCheckTest, OnlyAMessageOfTheSameSizeRefutesAFailure) {
   Fail("a");
   Fail("b");
   RunFor(8);
@@ -77,7 +77,7 @@ TEST_F(PathCheckTest, OnlyAMessageOfTheSameSizeRefutesAFailure) {
   EXPECT_EQ(RunFor(60), "b1");
 }
 
-TEST_F(PathCheckTest, ThreeNextHopsWidenTheFindingUnlessAnotherWorks) {
+TEST_F(StallCheckTest, ThreeNextHopsWidenTheFindingUnlessAnotherWorks) {
   for (const char* hop : {"a", "b", "c"}) Fail(hop);
   Deliver("other", 5000);
   EXPECT_EQ(RunFor(15), "a1b1c1");
@@ -85,7 +85,7 @@ TEST_F(PathCheckTest, ThreeNextHopsWidenTheFindingUnlessAnotherWorks) {
   EXPECT_EQ(RunFor(15), "d1e1f1*1");
 }
 
-TEST_F(PathCheckTest, AfterTheDotTwoMessagesDecideWithoutAProbe) {
+TEST_F(StallCheckTest, AfterTheDotTwoMessagesDecideWithoutAProbe) {
   Fail("a", smtp::Phase::kFinalDot, "1");
   Fail("a", smtp::Phase::kFinalDot, "1");
   EXPECT_EQ(RunFor(60), "");
@@ -94,10 +94,10 @@ TEST_F(PathCheckTest, AfterTheDotTwoMessagesDecideWithoutAProbe) {
   EXPECT_EQ(probes_, 0U);
 }
 
-TEST_F(PathCheckTest, ExaminesALimitedNumberAtATime) {
+TEST_F(StallCheckTest, ExaminesALimitedNumberAtATime) {
   for (int i = 0; i < 100; ++i) Fail(std::to_string(i));
   RunFor(1);
-  EXPECT_EQ(probes_, 2 * PathCheck::kRoundsMax);
+  EXPECT_EQ(probes_, 2 * StallCheck::kRoundsMax);
 }
 
 }  // namespace

@@ -13,7 +13,7 @@
 
 namespace holdfast::node {
 
-struct PathSample {
+struct StallSample {
   std::shared_ptr<const PolicySnapshot> policy;
   std::string destination;
   MailPath path;
@@ -21,7 +21,7 @@ struct PathSample {
   std::vector<Source> sources;
   std::string why;
   AttemptStage stage;
-  std::string outbound_name;  // If set, it is examined only after the OutboundMonitor.
+  std::string next_hop_name;  // If set, it is examined only after the ConnectFaultMonitor.
 
   const RouteSettings& route() const {
     return policy->RouteFor(destination, probe.transaction.reverse_path);
@@ -78,7 +78,7 @@ bool IsOnThisMachine(const AttemptStage& stage, const std::string& source) {
 
 }  // namespace
 
-struct PathMonitor::View {
+struct StallMonitor::View {
   const AttemptTask& task;
   MailPath path;
   std::vector<std::string> open = {};
@@ -90,7 +90,7 @@ struct PathMonitor::View {
   PathKey key() const { return {path.used, path.hop}; }
 };
 
-PathMonitor::View PathMonitor::ViewOf(const AttemptTask& task) const {
+StallMonitor::View StallMonitor::ViewOf(const AttemptTask& task) const {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const absl::Time now = parts_.clock.Now();
   View view{task, parts_.sources.PathOf(task)};
@@ -104,7 +104,7 @@ PathMonitor::View PathMonitor::ViewOf(const AttemptTask& task) const {
   return view;
 }
 
-bool PathMonitor::OnAttempt(const AttemptTask& task, const AttemptReport& report) {
+bool StallMonitor::OnAttempt(const AttemptTask& task, const AttemptReport& report) {
   if (report.not_sent || report.hosts.empty()) return false;
   const smtp::RecipientOutcome* const lost = FindUnanswered(report);
   if (lost == nullptr && check_.empty() && expiry_.empty()) return false;
@@ -123,11 +123,12 @@ bool PathMonitor::OnAttempt(const AttemptTask& task, const AttemptReport& report
   // Also mail in doubt: its regular retry would risk the same duplicate, only later.
   if (view.is_paused) return true;
   if (tunnel_failed || report.broken_at == nullptr) return false;
-  const bool asks_outbound = ReachedNoHost(report) && !(task.source && task.source->IsBound());
+  const bool awaits_connect_check =
+      ReachedNoHost(report) && !(task.source && task.source->IsBound());
   if (report.broken_at->dot_sent) {
     if (in_doubt_.size() < kInDoubtMax)
       in_doubt_.push_back({EnvelopeCopyOf(task), *report.broken_at, {}});
-  } else if (!Suspect(view, *report.broken_at, lost->answer.lines.front(), asks_outbound)) {
+  } else if (!Suspect(view, *report.broken_at, lost->answer.lines.front(), awaits_connect_check)) {
     return false;
   }
   if (deferred_.size() >= kDeferredMax) deferred_.pop_front();
@@ -135,18 +136,18 @@ bool PathMonitor::OnAttempt(const AttemptTask& task, const AttemptReport& report
   return false;
 }
 
-void PathMonitor::ReviewInDoubt() {
+void StallMonitor::ReviewInDoubt() {
   std::erase_if(in_doubt_, [this](const SlowAttempt& one) {
     // The address gets some time for a delivery that refutes the failure.
     const absl::Duration age = parts_.clock.Now() - *one.stage.dot_sent;
     if (age < kStallAfter) return false;
     const View view = ViewOf(*one.task);
-    return Suspect(view, one.stage, "no reply to the final dot", /*asks_outbound=*/false) ||
+    return Suspect(view, one.stage, "no reply to the final dot", /*awaits_connect_check=*/false) ||
            age > kComparedFor;
   });
 }
 
-void PathMonitor::OnSlow(const SlowAttempt& slow) {
+void StallMonitor::OnSlow(const SlowAttempt& slow) {
   if (parts_.on_slow) parts_.on_slow(slow);
   const AttemptTask& task = *slow.task;
   const smtp::Phase phase = slow.stage.phase;
@@ -160,7 +161,7 @@ void PathMonitor::OnSlow(const SlowAttempt& slow) {
   }
   if (view.is_paused) {
     const bool is_trial = task.source && !task.source->trial.empty();
-    if (is_trial && slow.silent < PathCheck::kWitnessTimeout) return;
+    if (is_trial && slow.silent < StallCheck::kWitnessTimeout) return;
     parts_.runner.GiveUpOn(slow.task);
     if (slow.stage.dot_sent) parts_.return_permits(task);
     return;
@@ -168,15 +169,17 @@ void PathMonitor::OnSlow(const SlowAttempt& slow) {
   if (slow.silent < (phase == smtp::Phase::kFinalDot ? kStallAfterDot : kStallAfter)) return;
   const std::string why =
       format("{}: no progress for {} s", smtp::ToString(phase), absl::ToInt64Seconds(slow.silent));
-  // The OutboundMonitor's probes choose among all hosts, so one dead host of several misleads them.
-  const bool fits_outbound = phase <= smtp::Phase::kGreeting && slow.stage.is_only_host &&
-                             !(task.source && task.source->IsBound());
-  const bool asks_outbound = fits_outbound && phase == smtp::Phase::kConnect;
-  const bool is_compared = Suspect(view, slow.stage, why, asks_outbound);
-  if (asks_outbound || (fits_outbound && !is_compared)) parts_.outbound.OnStall(task, why);
+  // The ConnectFaultMonitor's probes choose among all hosts, so one dead host of several misleads
+  // them.
+  const bool fits_connect_check = phase <= smtp::Phase::kGreeting && slow.stage.is_only_host &&
+                                  !(task.source && task.source->IsBound());
+  const bool awaits_connect_check = fits_connect_check && phase == smtp::Phase::kConnect;
+  const bool is_compared = Suspect(view, slow.stage, why, awaits_connect_check);
+  if (awaits_connect_check || (fits_connect_check && !is_compared))
+    parts_.connect_faults.OnStall(task, why);
 }
 
-void PathMonitor::OnRecorded(const queue::AttemptRecorded& attempt, uint64_t bytes) {
+void StallMonitor::OnRecorded(const queue::AttemptRecorded& attempt, uint64_t bytes) {
   if (attempt.delivered == 0) return;
   const absl::Duration took = attempt.ended - attempt.started;
   // The other node's clock may be ahead.
@@ -191,22 +194,22 @@ void PathMonitor::OnRecorded(const queue::AttemptRecorded& attempt, uint64_t byt
   }
 }
 
-absl::Time PathMonitor::LastDelivery(const MailPath& path, const Source& source,
-                                     const AttemptStage& stage, uint64_t prompt_bytes) const {
-  const bool is_shared = IsSharedName(SourceEntry::NameOn(path, source));
+absl::Time StallMonitor::LastDelivery(const MailPath& path, const Source& source,
+                                      const AttemptStage& stage, uint64_t prompt_bytes) const {
+  const bool is_shared = IsSharedName(SourceAssignment::NameOn(path, source));
   return parts_.successes.Last({.source = source.For(stage.hop.endpoint.address)->ToString(),
                                 .node = is_shared ? source.holder.value() : 0,
                                 .host = stage.remote,
                                 .prompt_bytes = prompt_bytes});
 }
 
-std::vector<Source> PathMonitor::SourcesToCompare(const View& view,
-                                                  const AttemptStage& stage) const {
+std::vector<Source> StallMonitor::SourcesToCompare(const View& view,
+                                                   const AttemptStage& stage) const {
   const bool after_dot = stage.phase == smtp::Phase::kFinalDot && stage.dot_sent;
   std::vector<Source> chosen(1);
   std::set<NodeId> nodes = {view.path.HolderOf(view.path.used)};
   for (const Source& source : parts_.sources.SourcesOf(view.task)) {
-    const std::string address = SourceEntry::NameOn(view.path, source);
+    const std::string address = SourceAssignment::NameOn(view.path, source);
     if (!source.For(stage.hop.endpoint.address) || std::ranges::count(view.open, address) == 0) {
       continue;
     }
@@ -221,15 +224,15 @@ std::vector<Source> PathMonitor::SourcesToCompare(const View& view,
   return chosen;
 }
 
-bool PathMonitor::Suspect(const View& view, const AttemptStage& stage, const std::string& why,
-                          bool asks_outbound) {
+bool StallMonitor::Suspect(const View& view, const AttemptStage& stage, const std::string& why,
+                           bool awaits_connect_check) {
   const AttemptTask& task = view.task;
   if (!parts_.level.Has(Feature::kTestedPauses) || !task.policy->settings().pause_when_refused ||
       view.path.hop.empty() || IsOnThisMachine(stage, view.path.used)) {
     return false;
   }
   if (stage.started <= view.last_end) return true;
-  auto sample = std::make_shared<PathSample>();
+  auto sample = std::make_shared<StallSample>();
   sample->sources = SourcesToCompare(view, stage);
   if (sample->sources.empty()) return false;
   const PathReach reach = ReachOf(task, stage.phase);
@@ -247,14 +250,14 @@ bool PathMonitor::Suspect(const View& view, const AttemptStage& stage, const std
   transaction.content_bytes = reach.bytes + kFillerExtraBytes;
   sample->why = smtp::Printable(format("{}: {}", stage.remote, why), kPathEvidenceBytesMax);
   sample->stage = stage;
-  if (asks_outbound) sample->outbound_name = OutboundMonitor::NextHopName(task);
+  if (awaits_connect_check) sample->next_hop_name = ConnectFaultMonitor::NextHopName(task);
   check_.OnFailure(view.key(), {reach, task.queue_id, sample->sources.size() - 1, sample},
                    parts_.clock.SinceBoot());
   return true;
 }
 
-bool PathMonitor::TryProbe(PathOrder order) {
-  const PathSample& sample = *order.sample;
+bool StallMonitor::TryProbe(StallOrder order) {
+  const StallSample& sample = *order.sample;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const queue::LimitKey destination = queue::LimitKey::Destination(sample.destination);
   const queue::DestinationLimits limits = LimitsOf(*policy, sample.destination);
@@ -287,8 +290,8 @@ bool PathMonitor::TryProbe(PathOrder order) {
   return true;
 }
 
-void PathMonitor::BeginPause(const PathFinding& finding) {
-  const PathSample& sample = *finding.failure.sample;
+void StallMonitor::BeginPause(const StallFinding& finding) {
+  const StallSample& sample = *finding.failure.sample;
   const PausedMail mail = PausedMailOf(finding.key);
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const Pause* const former = policy->pauses() == nullptr ? nullptr : policy->pauses()->Find(mail);
@@ -318,7 +321,7 @@ void PathMonitor::BeginPause(const PathFinding& finding) {
        {"reason", reason}});
 }
 
-void PathMonitor::RetryDeferred() {
+void StallMonitor::RetryDeferred() {
   const std::shared_ptr<const Pauses> pauses = parts_.policy.Current()->pauses();
   if (std::exchange(pauses_, pauses) == pauses || pauses == nullptr) return;
   std::set<PathKey> paused;
@@ -338,7 +341,7 @@ void PathMonitor::RetryDeferred() {
   for (const auto& [group, batch] : batches) parts_.retry(group, batch);
 }
 
-void PathMonitor::Tick() {
+void StallMonitor::Tick() {
   const absl::Duration now = parts_.clock.SinceBoot();
   parts_.runner.Inspect([this](std::vector<SlowAttempt> found) {
     parts_.apply.Post([this, found = std::move(found)] {
@@ -346,19 +349,19 @@ void PathMonitor::Tick() {
     });
   });
   ReviewInDoubt();
-  const auto may_probe = [this](const PathFailure& failure) {
-    const std::string& name = failure.sample->outbound_name;
-    return name.empty() || parts_.outbound.IsIsolatedFault(name);
+  const auto may_probe = [this](const StallFailure& failure) {
+    const std::string& name = failure.sample->next_hop_name;
+    return name.empty() || parts_.connect_faults.IsIsolatedFault(name);
   };
-  for (const PathOrder& order : check_.Next(now, may_probe)) orders_.push_back(order);
+  for (const StallOrder& order : check_.Next(now, may_probe)) orders_.push_back(order);
   std::erase_if(orders_,
-                [this](const PathOrder& one) { return !check_.Awaits(one) || TryProbe(one); });
-  for (const PathFinding& finding : check_.TakeFindings()) BeginPause(finding);
+                [this](const StallOrder& one) { return !check_.Awaits(one) || TryProbe(one); });
+  for (const StallFinding& finding : check_.TakeFindings()) BeginPause(finding);
   RetryDeferred();
 }
 
-std::optional<ExpiryDelay> PathMonitor::DelayExpiry(const AttemptTask& task,
-                                                    const AttemptVerdict& verdict) {
+std::optional<ExpiryDelay> StallMonitor::DelayExpiry(const AttemptTask& task,
+                                                     const AttemptVerdict& verdict) {
   const AttemptReport& report = verdict.report;
   const View view = ViewOf(task);
   if (report.broken_at && IsOnThisMachine(*report.broken_at, view.path.used)) return std::nullopt;

@@ -1,18 +1,18 @@
 // node/outbound/paths/stall_monitor.h
-// PathMonitor moves mail away from a node whose attempts stall or break. It reports running and
-// ended attempts to a PathCheck, runs its probes, and pauses the address that it blames.
-// SourceEntry then sends that mail through other nodes, and PauseTrials ends the pause.
+// StallMonitor moves mail away from a node whose attempts stall or break. It reports running and
+// ended attempts to a StallCheck, runs its probes, and pauses the address that it blames.
+// SourceAssignment then sends that mail through other nodes, and PauseTrials ends the pause.
 //
 // On a paused address, attempts that stall before their final dot are cancelled. Those past it go
 // on, but return their permits. Mail that was deferred there without a reply is retried at once.
 //
-// Attempts that get no connection go to the OutboundMonitor first, because it also finds a dead
+// Attempts that get no connection go to the ConnectFaultMonitor first, because it also finds a dead
 // resolver and works at every feature level. All the rest needs Feature::kTestedPauses.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything in Parts outlives it. Stop the apply context and the io threads before
 //           destroying it.
-// Limits:   those of PathCheck and ExpiryGuard, and the constants below.
+// Limits:   those of StallCheck and ExpiryGuard, and the constants below.
 #pragma once
 
 #include <absl/time/time.h>
@@ -40,7 +40,7 @@
 
 namespace holdfast::node {
 
-class PathMonitor {
+class StallMonitor {
  public:
   // Earlier ones wait for their next regular attempt.
   static constexpr size_t kDeferredMax = 10'000;
@@ -48,8 +48,8 @@ class PathMonitor {
 
   struct Parts : NodeEnv {
     AttemptRunner& runner;
-    SourceEntry& sources;
-    OutboundMonitor& outbound;
+    SourceAssignment& sources;
+    ConnectFaultMonitor& connect_faults;
     queue::AttemptPermits& permits;
     const NextHops& next_hops;
     RecentSuccesses& successes;
@@ -57,7 +57,7 @@ class PathMonitor {
     std::function<void(const AttemptTask&)> return_permits;
     std::function<void(const SlowAttempt&)> on_slow = nullptr;
   };
-  explicit PathMonitor(const Parts& parts) : parts_(parts), pause_store_(parts) {}
+  explicit StallMonitor(const Parts& parts) : parts_(parts), pause_store_(parts) {}
 
   // For every attempt. Returns whether it failed on a paused address, and is to be repeated now.
   bool OnAttempt(const AttemptTask& task, const AttemptReport& report);
@@ -81,21 +81,21 @@ class PathMonitor {
   void OnSlow(const SlowAttempt& slow);
   // Returns false if no other node can be compared.
   bool Suspect(const View& view, const AttemptStage& stage, const std::string& why,
-               bool asks_outbound);
+               bool awaits_connect_check);
   // The attempt's source, and one witness for each other node; empty if either is missing.
   std::vector<Source> SourcesToCompare(const View& view, const AttemptStage& stage) const;
   absl::Time LastDelivery(const MailPath& path, const Source& source, const AttemptStage& stage,
                           uint64_t prompt_bytes) const;
   // False: a limit is reached.
-  bool TryProbe(PathOrder order);
-  void BeginPause(const PathFinding& finding);
+  bool TryProbe(StallOrder order);
+  void BeginPause(const StallFinding& finding);
   void RetryDeferred();
   void ReviewInDoubt();
 
   const Parts parts_;
   PauseStore pause_store_;
-  PathCheck check_;
-  std::vector<PathOrder> orders_;  // Waiting for permits.
+  StallCheck check_;
+  std::vector<StallOrder> orders_;  // Waiting for permits.
   ExpiryGuard expiry_;
   std::deque<Deferred> deferred_;
   // Attempts that broke after their dot, until later deliveries can be compared with them.

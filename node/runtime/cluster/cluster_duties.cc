@@ -91,7 +91,7 @@ bool ClusterDuties::TrustsLeader(const raft::GroupStatus& group) const {
 LeaderFaults ClusterDuties::FindFaults(const std::vector<raft::GroupStatus>& groups,
                                        absl::Duration now) {
   const bool lacks_key = parts_.health.Find(Problem::kNoSecretsKey).has_value();
-  LeaderFaults faults{lacks_key, parts_.queues.outbound().State(), {}};
+  LeaderFaults faults{lacks_key, parts_.queues.connect_faults().State(), {}};
   parts_.health.Report({Problem::kNoOutboundPath, "", faults.outbound.lost_path});
   parts_.health.Report({Problem::kOutboundFault, "", faults.outbound.isolated_fault});
   const bool could_lead = std::exchange(cannot_lead_, parts_.health.cannot_lead()).empty();
@@ -155,7 +155,7 @@ void ClusterDuties::RequestRetries(const std::vector<raft::GroupStatus>& groups,
   MutexLock lock(mutex_);
   for (const GroupId group : failover_.NoteDeparted(groups, faults, now)) {
     placement_.OnMoved(group, now);
-    parts_.queues.outbound().OnHandedOver(group);
+    parts_.queues.connect_faults().OnHandedOver(group);
     parts_.peers.BeatSoon();
   }
 }
@@ -180,7 +180,7 @@ bool ClusterDuties::FailOver(const std::vector<raft::GroupStatus>& groups,
     for (const FailoverMove& move : moves) placement_.OnMoved(move.group, now);
   }
   for (const FailoverMove& move : moves) {
-    parts_.queues.outbound().OnHandedOver(move.group);
+    parts_.queues.connect_faults().OnHandedOver(move.group);
     HandOver(move.group, move.target, move.reason);
     parts_.peers.BeatSoon();
   }

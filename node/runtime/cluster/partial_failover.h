@@ -28,7 +28,7 @@ namespace holdfast::node {
 
 struct LeaderFaults {
   bool no_secrets = false;
-  OutboundState outbound;
+  ConnectFaultState outbound;
   std::set<NodeId> unreachable;
   bool cannot_replicate = false;
 };

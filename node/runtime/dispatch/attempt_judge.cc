@@ -36,7 +36,7 @@ std::optional<AttemptReport> AttemptJudge::Prepare(AttemptTask& task,
 void AttemptJudge::OnRecorded(const queue::AttemptRecorded& attempt,
                               const queue::RecipientFinal& recipient) {
   parts_.fallbacks.OnRecorded(attempt, recipient.message.sender);
-  parts_.paths.OnRecorded(attempt, recipient.message.bytes);
+  parts_.stalls.OnRecorded(attempt, recipient.message.bytes);
   evidence_.OnRecorded(attempt, recipient);
 }
 
@@ -49,7 +49,7 @@ AttemptFacts AttemptJudge::Observe(const AttemptTask& task, const AttemptReport&
   if (report.broken_at) parts_.sources.NoteEndpoint(report.broken_at->hop.endpoint.address);
   if (const auto ip = smtp::IpAddress::Parse(report.host.local)) parts_.sources.NoteEndpoint(*ip);
   trials_.OnDone(task, report);
-  if (report.login_failed) parts_.outbound.OnLoginFailed(task, report.not_sent_reason);
+  if (report.login_failed) parts_.connect_faults.OnLoginFailed(task, report.not_sent_reason);
   AttemptFacts facts(report);
   if (report.is_replayed) return facts;
   const queue::ThrottleVerdict* const throttling = task.throttling();
@@ -65,7 +65,7 @@ AttemptFacts AttemptJudge::Observe(const AttemptTask& task, const AttemptReport&
       throttling != nullptr && throttling->kind == queue::Throttling::kConnections;
   if (!facts.has_switched_route && !is_surplus) facts.wide = refusals_.Observe(task, report);
   if (task.source) facts.source = parts_.sources.Observe(task, report, facts.wide.has_value());
-  facts.source.is_stalled = parts_.paths.OnAttempt(task, report);
+  facts.source.is_stalled = parts_.stalls.OnAttempt(task, report);
   facts.source.tunnel_failed = task.source && FindUnanswered(report) != nullptr &&
                                parts_.sources.TunnelFailed(*task.source, report.started);
   return facts;
@@ -98,7 +98,7 @@ void AttemptJudge::AddNodeFacts(const AttemptTask& task, const queue::MessageVie
     facts->is_known_domain =
         parts_.successes.Last({.domain = task.destination}) > report.ended - kKnownDomainTime;
     const auto& unconfirmed = facts->recipients[i].unconfirmed =
-        opinions_.Of(task, *failure, facts->is_known_domain);
+        confirmation_.Of(task, *failure, facts->is_known_domain);
     if (unconfirmed && unconfirmed->is_refuted) refuted = &report.outcomes[i];
   }
   if (report.HasOutcome(smtp::OutcomeClass::kPermanent)) {
@@ -109,7 +109,7 @@ void AttemptJudge::AddNodeFacts(const AttemptTask& task, const queue::MessageVie
   }
   if (facts->SparesDestination()) return;
   if (facts->throttle_wait && task.throttling() && !task.throttling()->may_be_path_failure) return;
-  const absl::Duration wait = parts_.outbound.OnAttempt(
+  const absl::Duration wait = parts_.connect_faults.OnAttempt(
       task, report, refuted, [&] { return IsExpired(task, message, report.ended); });
   if (wait > absl::ZeroDuration()) facts->expiry_delay = {wait};
 }
@@ -137,7 +137,7 @@ AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::Message
   if ((was_delayed || FindUnanswered(facts.report) != nullptr) &&
       state_version >= LevelOf(Feature::kTestedPauses) &&
       IsExpired(task, message, facts.report.ended)) {
-    facts.expiry_delay = parts_.paths.DelayExpiry(task, verdict);
+    facts.expiry_delay = parts_.stalls.DelayExpiry(task, verdict);
     if (facts.expiry_delay) verdict = Decide(facts);
   }
   unproven_.OnVerdict(task, facts, verdict);

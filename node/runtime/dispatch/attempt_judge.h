@@ -23,17 +23,17 @@
 namespace holdfast::node {
 
 class OutageService;
-class PathMonitor;
-class SourceEntry;
+class StallMonitor;
+class SourceAssignment;
 
 class AttemptJudge {
  public:
   struct Parts : NodeEnv {
     const NextHops& next_hops;
     RecentSuccesses& successes;
-    SourceEntry& sources;
-    PathMonitor& paths;
-    OutboundMonitor& outbound;
+    SourceAssignment& sources;
+    StallMonitor& stalls;
+    ConnectFaultMonitor& connect_faults;
     RouteFallbacks& fallbacks;
     OutageService* outages = nullptr;  // May be null.
     std::function<void(GroupId, const std::set<std::string>& queue_ids)> retry = nullptr;
@@ -55,7 +55,7 @@ class AttemptJudge {
 
   PathEvidence& evidence() { return evidence_; }
   UnprovenMail& unproven() { return unproven_; }
-  SecondOpinions& opinions() { return opinions_; }
+  FailureConfirmation& confirmation() { return confirmation_; }
   PauseTrials& trials() { return trials_; }
   RouteFallbacks& fallbacks() { return parts_.fallbacks; }
   const DestinationAutoPause& untested_pauses() const { return untested_pauses_; }
@@ -75,7 +75,7 @@ class AttemptJudge {
   PauseTrials trials_;
   DestinationAutoPause untested_pauses_;
   UserAutoSuspend users_;
-  SecondOpinions opinions_{parts_, parts_.outbound};
+  FailureConfirmation confirmation_{parts_, parts_.connect_faults};
 };
 
 }  // namespace holdfast::node

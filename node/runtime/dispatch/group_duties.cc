@@ -477,8 +477,8 @@ void GroupDuties::Launch(std::shared_ptr<AttemptTask> task, const queue::UnitKey
         shared->feedback.begun = shared->begun && !shared->waits_for_next_hop;
         apply->Post([this, done = std::move(done), shared = std::move(shared)] {
           parts_.receivers->Finish(*done, shared->feedback);
-          parts_.judge.opinions().Await(*done, *shared,
-                                        [this, done, shared] { OnAttemptDone(done, *shared); });
+          parts_.judge.confirmation().Await(*done, *shared,
+                                            [this, done, shared] { OnAttemptDone(done, *shared); });
         });
       });
 }

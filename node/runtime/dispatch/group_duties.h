@@ -63,9 +63,9 @@ namespace holdfast::node {
 
 class AttemptJudge;
 class OutageService;
-class ReceiverEntry;
+class ReceiverPermits;
 class SendCheck;
-class SourceEntry;
+class SourceAssignment;
 struct AttemptVerdict;
 
 struct DutyParts : NodeEnv {
@@ -85,8 +85,8 @@ struct DutyParts : NodeEnv {
   std::function<std::string()> next_queue_id;
   OutageService* outages = nullptr;  // May be null.
   SendCheck* send_check = nullptr;   // May be null.
-  SourceEntry* sources = nullptr;
-  ReceiverEntry* receivers = nullptr;
+  SourceAssignment* sources = nullptr;
+  ReceiverPermits* receivers = nullptr;
 };
 
 struct DutyOptions {
@@ -228,7 +228,7 @@ class GroupDuties {
   const std::unique_ptr<raft::StateReader> rows_;
   const RouteSelector route_lookup_;
   queue::Scheduler scheduler_;
-  NextHopEntry next_hop_entry_;
+  NextHopPermits next_hop_entry_;
   NoticeWriter notices_;
   OutcomeWriter outcomes_;
   std::shared_ptr<Recorder> recorder_;

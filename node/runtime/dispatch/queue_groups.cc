@@ -45,7 +45,7 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
       logins_(
           parts.clock, edges.read_secret, [&peers = parts.peers] { return peers.nodes().size(); },
           edges.tokens),
-      outbound_(options.self, OutboundParts()) {
+      connect_faults_(options.self, ConnectFaultParts()) {
   edges.seed = rng.Next();
   MakePools(edges);
   IntentRecorder* intents = this;
@@ -60,12 +60,12 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
     duties_[Place(group)]->ProposeRetry(ids);
   };
   fallbacks_ = std::make_unique<RouteFallbacks>(
-      RouteFallbacks::Parts{parts_, *runner_, logins_, outbound_, successes_, retry});
-  MakePathMonitor();
+      RouteFallbacks::Parts{parts_, *runner_, logins_, connect_faults_, successes_, retry});
+  MakeStallMonitor();
   MakeOutageService();
   judge_ = std::make_unique<AttemptJudge>(
-      AttemptJudge::Parts{parts_, shares_.next_hops(), successes_, *sources_, *paths_, outbound_,
-                          *fallbacks_, outages_.get(), retry});
+      AttemptJudge::Parts{parts_, shares_.next_hops(), successes_, *sources_, *stalls_,
+                          connect_faults_, *fallbacks_, outages_.get(), retry});
   if (parts.tables != nullptr)
     send_check_ = std::make_unique<SendCheck>(*parts.tables, parts.clock);
   MakeDuties(rng);
@@ -84,8 +84,8 @@ ShareExchange::Parts QueueGroups::ShareParts() {
           }};
 }
 
-OutboundMonitor::Parts QueueGroups::OutboundParts() {
-  OutboundMonitor::Parts parts{parts_, nullptr};
+ConnectFaultMonitor::Parts QueueGroups::ConnectFaultParts() {
+  ConnectFaultMonitor::Parts parts{parts_, nullptr};
   if (options_.mutation == NodeMutation::kNoRouteProbe) return parts;
   parts.probe = [this](RouteProbeTask task, std::function<void(PathResult)> done) {
     runner_->ProbeConnection(std::move(task), std::move(done));
@@ -99,9 +99,9 @@ void QueueGroups::MakePools(const AttemptEdges& edges) {
   };
   pools_ = std::make_unique<Pools>(Pools::Parts{
       parts_, options_.boot_id, edges.lanes.back().executor, *edges.connector, read_local});
-  sources_ = std::make_unique<SourceEntry>(
-      SourceEntry::Parts{parts_, *pools_, shares_.permits(), shares_.next_hops(), &logins_});
-  receivers_ = std::make_unique<ReceiverEntry>(ReceiverEntry::Parts{
+  sources_ = std::make_unique<SourceAssignment>(
+      SourceAssignment::Parts{parts_, *pools_, shares_.permits(), shares_.next_hops(), &logins_});
+  receivers_ = std::make_unique<ReceiverPermits>(ReceiverPermits::Parts{
       parts_, shares_.permits(), shares_.next_hops(), pools_->holders(), parts_.leaders});
 }
 
@@ -110,9 +110,10 @@ void QueueGroups::AddToBeat(peer_call::Beat* beat) const {
   receivers_->AddToBeat(beat);
 }
 
-void QueueGroups::MakePathMonitor() {
-  paths_ = std::make_unique<PathMonitor>(PathMonitor::Parts{
-      parts_, *runner_, *sources_, outbound_, shares_.permits(), shares_.next_hops(), successes_,
+void QueueGroups::MakeStallMonitor() {
+  stalls_ = std::make_unique<StallMonitor>(StallMonitor::Parts{
+      parts_, *runner_, *sources_, connect_faults_, shares_.permits(), shares_.next_hops(),
+      successes_,
       [this](GroupId group, const auto& ids) { duties_[Place(group)]->ProposeRetry(ids); },
       [this](const AttemptTask& task) { duties_[Place(task.group)]->ReturnPermits(task); },
       [this](const SlowAttempt& slow) { fallbacks_->OnSlow(slow); }});
@@ -179,7 +180,7 @@ void QueueGroups::Serve(PeerGate& gate) {
   });
   gate.Serve(peer_call::Request::kProbe, [this](NodeId, peer_call::Request request, auto reply) {
     parts_.apply.Post([this, asked = request.probe(), reply = std::move(reply)] {
-      outbound_.Answer(asked, reply);
+      connect_faults_.Answer(asked, reply);
     });
   });
   gate.Serve(peer_call::Request::kShares,
@@ -193,11 +194,11 @@ void QueueGroups::AddDuties() {
   Context& apply = parts_.apply;
   duties.AddTicked("limit_shares", apply, shares_);
   duties.AddTicked("provider_logins", apply, logins_, ProviderAuthGate::kTickInterval);
-  duties.AddTicked("outbound_probes", apply, outbound_, OutboundMonitor::kTickInterval);
-  duties.AddTicked("receiver_limits", apply, *receivers_, ReceiverEntry::kTickInterval);
+  duties.AddTicked("outbound_probes", apply, connect_faults_, ConnectFaultMonitor::kTickInterval);
+  duties.AddTicked("receiver_limits", apply, *receivers_, ReceiverPermits::kTickInterval);
   duties.AddTicked("tunnels", apply, pools_->server());
   duties.AddTicked("ip_pools", apply, *pools_, Pools::kTickInterval);
-  duties.AddTicked("delivery_paths", apply, *paths_, PathMonitor::kTickInterval);
+  duties.AddTicked("delivery_paths", apply, *stalls_, StallMonitor::kTickInterval);
   duties.AddTicked("pause_trials", apply, judge_->trials());
   duties.AddTicked("path_evidence", apply, judge_->evidence(), PathEvidence::kTickInterval);
   duties.AddTicked("unproven_mail", apply, judge_->unproven(), UnprovenMail::kTickInterval);

@@ -56,7 +56,7 @@
 namespace holdfast::node {
 
 class RouteFallbacks;
-class PathMonitor;
+class StallMonitor;
 
 class OutageStatus;
 class Pools;
@@ -129,7 +129,7 @@ class QueueGroups final : public IntentRecorder {
   const AttemptGate& gate() const { return gate_; }
   // Thread-safe.
   const ProviderAuthGate& logins() const { return logins_; }
-  OutboundMonitor& outbound() { return outbound_; }
+  ConnectFaultMonitor& connect_faults() { return connect_faults_; }
   Pools& pools() { return *pools_; }
   // Thread-safe. Announces the pool addresses that this node holds, and its use of receivers.
   void AddToBeat(peer_call::Beat* beat) const;
@@ -149,9 +149,9 @@ class QueueGroups final : public IntentRecorder {
  private:
   static size_t Place(GroupId group) { return group.value() - 1; }
   ShareExchange::Parts ShareParts();
-  OutboundMonitor::Parts OutboundParts();
+  ConnectFaultMonitor::Parts ConnectFaultParts();
   void MakePools(const AttemptEdges& edges);
-  void MakePathMonitor();
+  void MakeStallMonitor();
   void MakeOutageService();
   void MakeDuties(Random& rng);
   void AddDuties();
@@ -162,15 +162,15 @@ class QueueGroups final : public IntentRecorder {
   AttemptGate suspects_gate_{1, 1};  // One at a time.
   ShareExchange shares_;
   ProviderAuthGate logins_;
-  OutboundMonitor outbound_;
+  ConnectFaultMonitor connect_faults_;
   RecentSuccesses successes_;
   std::unique_ptr<Pools> pools_;
-  std::unique_ptr<SourceEntry> sources_;
-  std::unique_ptr<ReceiverEntry> receivers_;
+  std::unique_ptr<SourceAssignment> sources_;
+  std::unique_ptr<ReceiverPermits> receivers_;
   std::unique_ptr<IntentRecorder> watch_;
   std::unique_ptr<AttemptRunner> runner_;
   std::unique_ptr<RouteFallbacks> fallbacks_;
-  std::unique_ptr<PathMonitor> paths_;
+  std::unique_ptr<StallMonitor> stalls_;
   std::unique_ptr<OutageService> outages_;
   std::unique_ptr<AttemptJudge> judge_;
   std::unique_ptr<SendCheck> send_check_;
