@@ -60,8 +60,8 @@ class StateBatch : public StateReader {
  public:
   virtual void Put(std::string_view key, std::string_view value) = 0;
   // As Put(), by somebody who is sure that there is no such row. A store that keeps young rows in
-  // memory then forgets them without a trace when they are deleted soon (late_store.h). Where the
-  // row is there all the same, an older value of it may come back.
+  // memory then forgets them without a trace when they are deleted soon (write_back_store.h).
+  // Where the row is there all the same, an older value of it may come back.
   virtual void PutNew(std::string_view key, std::string_view value) { Put(key, value); }
   virtual void Delete(std::string_view key) = 0;
 

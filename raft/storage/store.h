@@ -223,9 +223,9 @@ class Store {
   // Takes a batch that came from this store. On return readers see it.
   virtual absl::Status CommitState(std::unique_ptr<StateBatch> batch, const AppliedMark& mark) = 0;
 
-  // A store may keep rows in memory for some seconds before it writes them (late_store.h). Those
-  // after this entry are written, so that no header up to there is needed once a later write of the
-  // log survives a crash. Any context.
+  // A store may keep rows in memory for some seconds before it writes them (write_back_store.h).
+  // Those after this entry are written, so that no header up to there is needed once a later write
+  // of the log survives a crash. Any context.
   virtual LogIndex RowsWritten(GroupId group) const {
     const absl::StatusOr<GroupRecord> record = LoadGroup(group);
     return record.ok() ? record->applied : LogIndex{};

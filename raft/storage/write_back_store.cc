@@ -1,4 +1,4 @@
-#include "raft/storage/late_store.h"
+#include "raft/storage/write_back_store.h"
 
 #include <algorithm>
 #include <limits>

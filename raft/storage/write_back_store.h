@@ -1,4 +1,4 @@
-// raft/storage/late_store.h
+// raft/storage/write_back_store.h
 // LateStore is a write-back layer over another store. It keeps recently changed ("young") rows in
 // memory for a few seconds. Most mail is delivered within that time, so its rows never reach the
 // disk if they were created with PutNew(). This loses nothing, because rows only become durable in

@@ -19,8 +19,8 @@
 #include "node/backup_mx/kept/mail_survey.h"
 #include "node/replication/groups/group_tables.h"
 #include "queue/state/queue_state.h"
-#include "raft/storage/late_store.h"
 #include "raft/storage/rocksdb_store.h"
+#include "raft/storage/write_back_store.h"
 
 namespace holdfast::node {
 namespace {

@@ -23,8 +23,8 @@
 #include "proto/command.pb.h"
 #include "queue/state/command_codec.h"
 #include "queue/state/queue_state.h"
-#include "raft/storage/late_store.h"
 #include "raft/storage/rocksdb_store.h"
+#include "raft/storage/write_back_store.h"
 
 namespace holdfast::node {
 

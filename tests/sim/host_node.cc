@@ -4,7 +4,7 @@
 
 #include <tuple>
 #include "base/check.h"
-#include "raft/storage/late_store.h"
+#include "raft/storage/write_back_store.h"
 
 namespace holdfast::raft_test {
 

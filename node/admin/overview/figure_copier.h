@@ -17,7 +17,7 @@
 #include "node/replication/control/feature_level.h"
 #include "node/replication/peers/peer_gate.h"
 #include "node/replication/peers/peers.h"
-#include "proto/figures.pb.h"
+#include "proto/traffic_stats.pb.h"
 
 namespace holdfast::node {
 

@@ -1,9 +1,10 @@
-// The part of MailFigures that converts to and from proto/figures.proto, and merges a peer's copy.
+// The part of MailFigures that converts to and from proto/traffic_stats.proto, and merges a peer's
+// copy.
 #include <algorithm>
 #include <utility>
 
 #include "node/admin/overview/mail_figures.h"
-#include "proto/figures.pb.h"
+#include "proto/traffic_stats.pb.h"
 
 namespace holdfast::node {
 namespace {

@@ -5,7 +5,7 @@
 #include <limits>
 
 #include "base/text.h"
-#include "proto/figures.pb.h"
+#include "proto/traffic_stats.pb.h"
 
 namespace holdfast::node {
 namespace {

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "proto/figures.pb.h"
+#include "proto/traffic_stats.pb.h"
 
 namespace holdfast::node {
 namespace {

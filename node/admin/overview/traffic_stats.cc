@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "node/common/new_file.h"
 #include "node/config/small_file.h"
-#include "proto/figures.pb.h"
+#include "proto/traffic_stats.pb.h"
 
 namespace holdfast::node {
 namespace {

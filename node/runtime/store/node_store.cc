@@ -19,7 +19,7 @@
 #include "node/runtime/dispatch/attempt_notes.h"
 #include "node/runtime/store/amnesia.h"
 #include "raft/host/group_host.h"
-#include "raft/storage/late_store.h"
+#include "raft/storage/write_back_store.h"
 
 namespace holdfast::node {
 namespace {

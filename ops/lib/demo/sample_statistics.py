@@ -1,6 +1,7 @@
 """Thirty days of invented statistics for the sample cluster, so that its charts are not empty.
 
-The result is a SavedFigures of proto/figures.proto. It is encoded here, because the demo has no protobuf for Python.
+The result is a SavedFigures of proto/traffic_stats.proto. It is encoded here, because the demo has no protobuf
+for Python.
 """
 
 import itertools

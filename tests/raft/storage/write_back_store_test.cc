@@ -1,5 +1,5 @@
 // Tests the store contract with a LateStore over RocksDB, and the behaviour specific to LateStore.
-#include "raft/storage/late_store.h"
+#include "raft/storage/write_back_store.h"
 
 #include <gtest/gtest.h>
 
