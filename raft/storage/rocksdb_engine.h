@@ -116,7 +116,7 @@ std::unique_ptr<StateReader> NewRocksDbReader(
     std::shared_ptr<const std::atomic<uint64_t>> generation);
 
 // A StateBatch of the RocksDB store. Its changes get an index once somebody reads through them: who
-// only writes, as a LateStore does, does without.
+// only writes, as a WriteBackStore does, does without.
 class RocksDbBatch final : public StateBatch {
  public:
   RocksDbBatch(std::shared_ptr<Engine> engine, GroupId group, uint64_t incarnation,

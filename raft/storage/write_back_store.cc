@@ -87,7 +87,7 @@ class ScanFloors {
 };
 
 // A group's data that is not yet in the underlying store.
-struct LateStore::Young {
+struct WriteBackStore::Young {
   uint64_t Bytes() const {
     return rows->bytes() + ended.size() * (sizeof(BodyKey) + RowChanges::kChangeBytes);
   }
@@ -137,7 +137,7 @@ struct LateStore::Young {
 
 // Reads its own changes, then the young rows, then the underlying store. If a read of that store
 // fails, a batch of that store repeats the read and is committed, so that the store refuses it.
-class LateStore::Batch final : public StateBatch {
+class WriteBackStore::Batch final : public StateBatch {
  public:
   Batch(Store& below, const Young& young)
       : below_(below), young_(young), installs_(young.installs) {
@@ -225,7 +225,7 @@ class LateStore::Batch final : public StateBatch {
   std::vector<BodyKey> ended_;
 };
 
-class LateStore::Reading final : public StateReader {
+class WriteBackStore::Reading final : public StateReader {
  public:
   Reading(const Young& young, std::unique_ptr<StateReader> below)
       : young_(young), below_(std::move(below)) {}
@@ -334,15 +334,15 @@ class LateStore::Reading final : public StateReader {
   const std::unique_ptr<StateReader> below_;
 };
 
-LateStore::LateStore(std::unique_ptr<Store> below, LateStoreOptions options)
+WriteBackStore::WriteBackStore(std::unique_ptr<Store> below, WriteBackStoreOptions options)
     : below_(std::move(below)), options_(std::move(options)) {
-  HOLDFAST_CHECK(options_.clock != nullptr) << "a late store needs a clock";
+  HOLDFAST_CHECK(options_.clock != nullptr) << "a write-back store needs a clock";
   for (const GroupId group : below_->groups()) AddYoung(group);
 }
 
-LateStore::~LateStore() = default;
+WriteBackStore::~WriteBackStore() = default;
 
-void LateStore::AddYoung(GroupId group) {
+void WriteBackStore::AddYoung(GroupId group) {
   const auto& at_once = options_.at_once;
   if (options_.bytes_max == 0 || std::count(at_once.begin(), at_once.end(), group) > 0) return;
   auto young = std::make_unique<Young>();
@@ -356,14 +356,14 @@ void LateStore::AddYoung(GroupId group) {
   }
 }
 
-LateStore::Young* LateStore::Find(GroupId group) const {
+WriteBackStore::Young* WriteBackStore::Find(GroupId group) const {
   MutexLock lock(groups_mutex_);
   const auto found = young_.find(group);
   return found == young_.end() ? nullptr : found->second.get();
 }
 
 // Groups that got their first rows at once must not all be written at once.
-absl::Duration LateStore::NextTurn(GroupId group) const {
+absl::Duration WriteBackStore::NextTurn(GroupId group) const {
   constexpr int kTurns = 12;
   const absl::Duration now = options_.clock->SinceBoot();
   const absl::Duration phase =
@@ -373,7 +373,7 @@ absl::Duration LateStore::NextTurn(GroupId group) const {
   return now + options_.interval - into;
 }
 
-absl::StatusOr<GroupRecord> LateStore::LoadGroup(GroupId group) const {
+absl::StatusOr<GroupRecord> WriteBackStore::LoadGroup(GroupId group) const {
   const Young* young = Find(group);
   if (young == nullptr) return below_->LoadGroup(group);
   // Read both atomically: rows that are written meanwhile must not look older than they are.
@@ -386,13 +386,13 @@ absl::StatusOr<GroupRecord> LateStore::LoadGroup(GroupId group) const {
   return record;
 }
 
-absl::Status LateStore::AddGroup(const GroupSeed& seed) {
+absl::Status WriteBackStore::AddGroup(const GroupSeed& seed) {
   HOLDFAST_RETURN_IF_ERROR(below_->AddGroup(seed));
   AddYoung(seed.group);
   return absl::OkStatus();
 }
 
-absl::Status LateStore::Write(const std::vector<LogWrite>& writes) {
+absl::Status WriteBackStore::Write(const std::vector<LogWrite>& writes) {
   for (const LogWrite& write : writes) {
     // A snapshot replaces written rows, so that no reader sees older ones meanwhile.
     Young* young = write.install ? Find(write.group) : nullptr;
@@ -418,7 +418,7 @@ absl::Status LateStore::Write(const std::vector<LogWrite>& writes) {
   return written;
 }
 
-void LateStore::KeepFresh(const LogWrite& write) const {
+void WriteBackStore::KeepFresh(const LogWrite& write) const {
   if (write.entries.empty() && !write.install) return;
   const Young* const young = Find(write.group);
   if (young == nullptr) return;
@@ -429,12 +429,12 @@ void LateStore::KeepFresh(const LogWrite& write) const {
   if (write.bodies_wanted) young->fresh.Add(write.group, write.entries, bytes_max);
 }
 
-LogIndex LateStore::RowsWritten(GroupId group) const {
+LogIndex WriteBackStore::RowsWritten(GroupId group) const {
   const Young* young = Find(group);
   return young == nullptr ? below_->RowsWritten(group) : young->written.load();
 }
 
-absl::StatusOr<Body> LateStore::ReadBody(const BodyKey& key) const {
+absl::StatusOr<Body> WriteBackStore::ReadBody(const BodyKey& key) const {
   if (const Young* young = Find(key.group)) {
     MutexLock lock(young->mutex);
     if (young->ended.contains(key)) {
@@ -446,20 +446,21 @@ absl::StatusOr<Body> LateStore::ReadBody(const BodyKey& key) const {
   return below_->ReadBody(key);
 }
 
-std::unique_ptr<StateReader> LateStore::Reader(GroupId group) const {
+std::unique_ptr<StateReader> WriteBackStore::Reader(GroupId group) const {
   std::unique_ptr<StateReader> below = below_->Reader(group);
   const Young* young = Find(group);
   if (young == nullptr) return below;
   return std::make_unique<Reading>(*young, std::move(below));
 }
 
-std::unique_ptr<StateBatch> LateStore::NewStateBatch(GroupId group) {
+std::unique_ptr<StateBatch> WriteBackStore::NewStateBatch(GroupId group) {
   const Young* young = Find(group);
   if (young == nullptr) return below_->NewStateBatch(group);
   return std::make_unique<Batch>(*below_, *young);
 }
 
-absl::Status LateStore::CommitState(std::unique_ptr<StateBatch> batch, const AppliedMark& mark) {
+absl::Status WriteBackStore::CommitState(std::unique_ptr<StateBatch> batch,
+                                         const AppliedMark& mark) {
   Young* young = Find(batch->group());
   if (young == nullptr) return below_->CommitState(std::move(batch), mark);
   auto& ours = static_cast<Batch&>(*batch);
@@ -492,7 +493,7 @@ absl::Status LateStore::CommitState(std::unique_ptr<StateBatch> batch, const App
   return is_due ? WriteYoung(*young) : absl::OkStatus();
 }
 
-absl::Status LateStore::WriteYoung(Young& young) const {
+absl::Status WriteBackStore::WriteYoung(Young& young) const {
   MutexLock writing(young.writing);
   // There is no other writer: see Young::mutex.
   if (!young.applied) return absl::OkStatus();
@@ -525,14 +526,14 @@ absl::Status LateStore::WriteYoung(Young& young) const {
   return absl::OkStatus();
 }
 
-absl::Status LateStore::WriteYoung(GroupId group) const {
+absl::Status WriteBackStore::WriteYoung(GroupId group) const {
   Young* young = Find(group);
   return young == nullptr ? absl::OkStatus() : WriteYoung(*young);
 }
 
-absl::Status LateStore::WriteRows(GroupId group) { return WriteYoung(group); }
+absl::Status WriteBackStore::WriteRows(GroupId group) { return WriteYoung(group); }
 
-absl::Status LateStore::WriteOldRows() {
+absl::Status WriteBackStore::WriteOldRows() {
   const absl::Duration now = options_.clock->SinceBoot();
   for (const GroupId group : groups()) {
     Young* young = Find(group);
@@ -547,18 +548,18 @@ absl::Status LateStore::WriteOldRows() {
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::unique_ptr<StateView>> LateStore::OpenStateView(GroupId group) const {
+absl::StatusOr<std::unique_ptr<StateView>> WriteBackStore::OpenStateView(GroupId group) const {
   HOLDFAST_RETURN_IF_ERROR(WriteYoung(group));
   return below_->OpenStateView(group);
 }
 
-StoreCounters LateStore::Counters() const {
+StoreCounters WriteBackStore::Counters() const {
   StoreCounters counters = below_->Counters();
   counters.unflushed_bytes += bytes_;
   return counters;
 }
 
-absl::Status LateStore::Close() {
+absl::Status WriteBackStore::Close() {
   for (const GroupId group : groups()) HOLDFAST_RETURN_IF_ERROR(WriteYoung(group));
   return below_->Close();
 }

@@ -1,8 +1,8 @@
 // raft/storage/write_back_store.h
-// LateStore is a write-back layer over another store. It keeps recently changed ("young") rows in
-// memory for a few seconds. Most mail is delivered within that time, so its rows never reach the
-// disk if they were created with PutNew(). This loses nothing, because rows only become durable in
-// log order anyway (state_batch.h): after a crash, more entries are reapplied.
+// WriteBackStore is a cache over another store. It keeps recently changed ("young") rows in memory
+// for a few seconds. Most mail is delivered within that time, so its rows never reach the disk if
+// they were created with PutNew(). This loses nothing, because rows only become durable in log
+// order anyway (state_batch.h): after a crash, more entries are reapplied.
 //
 // Callers see the rows and the applied index in memory. Whatever must not run ahead of the
 // underlying store follows the written state:
@@ -10,8 +10,8 @@
 //   bodies      that were deleted in young rows stay in the underlying store until those rows are
 //               written, but can no longer be read;
 //   snapshots   are made from written rows, and installed over written rows.
-// Members (AppliedMark::conf_state) and the rows of the groups in LateStoreOptions::at_once are
-// written without delay. Bodies are written at once too, but those that will be wanted soon
+// Members (AppliedMark::conf_state) and the rows of the groups in WriteBackStoreOptions::at_once
+// are written without delay. Bodies are written at once too, but those that will be wanted soon
 // (LogWrite::bodies_wanted) are read from memory the first time.
 //
 // Threads:  as Store. Rows are written on the apply context. Those of a group that is about to be
@@ -39,7 +39,7 @@
 
 namespace holdfast::raft {
 
-struct LateStoreOptions {
+struct WriteBackStoreOptions {
   // Memory for the rows and bodies of all groups, including overhead. 0: rows are written at once.
   uint64_t bytes_max = uint64_t{32} << 20;
   // The approximate maximum delay of a row. Groups take turns within it.
@@ -50,12 +50,12 @@ struct LateStoreOptions {
   bool end_bodies_early = false;
 };
 
-class LateStore final : public Store {
+class WriteBackStore final : public Store {
  public:
   static constexpr size_t kPageRowsMax = 256;
 
-  LateStore(std::unique_ptr<Store> below, LateStoreOptions options);
-  ~LateStore() override;
+  WriteBackStore(std::unique_ptr<Store> below, WriteBackStoreOptions options);
+  ~WriteBackStore() override;
 
   const StoreIdentity& identity() const override { return below_->identity(); }
   std::vector<GroupId> groups() const override { return below_->groups(); }
@@ -112,7 +112,7 @@ class LateStore final : public Store {
   void KeepFresh(const LogWrite& write) const;
 
   const std::unique_ptr<Store> below_;
-  const LateStoreOptions options_;
+  const WriteBackStoreOptions options_;
   mutable Mutex groups_mutex_;
   std::map<GroupId, std::unique_ptr<Young>> young_ ABSL_GUARDED_BY(groups_mutex_);
   mutable std::atomic<uint64_t> bytes_{0};

@@ -46,10 +46,10 @@ std::unique_ptr<raft::Store> NewLetterStore(const std::string& directory, const 
   seed.conf_state.voters = {NodeId(1)};
   auto store = raft::CreateStore(options, {"bench", NodeId(1)}, {seed});
   HOLDFAST_CHECK(store.ok()) << store.status();
-  raft::LateStoreOptions late;
-  late.clock = &clock;
-  late.bytes_max = kRecentRowsMiB << 20;
-  return std::make_unique<raft::LateStore>(*std::move(store), late);
+  raft::WriteBackStoreOptions write_back;
+  write_back.clock = &clock;
+  write_back.bytes_max = kRecentRowsMiB << 20;
+  return std::make_unique<raft::WriteBackStore>(*std::move(store), write_back);
 }
 
 void AddLetters(uint64_t index, uint32_t number, queue::Tables& tables) {

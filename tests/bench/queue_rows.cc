@@ -43,10 +43,10 @@ class Replay {
     seed.conf_state.voters = {NodeId(1)};
     auto below = raft::CreateStore(options, {"bench", NodeId(1)}, {seed});
     HOLDFAST_CHECK(below.ok()) << below.status();
-    raft::LateStoreOptions late;
-    late.clock = &clock_;
-    late.bytes_max = (uint64_t{32} << 20) / 12;  // One group's share.
-    store_ = std::make_unique<raft::LateStore>(*std::move(below), late);
+    raft::WriteBackStoreOptions write_back;
+    write_back.clock = &clock_;
+    write_back.bytes_max = (uint64_t{32} << 20) / 12;  // One group's share.
+    store_ = std::make_unique<raft::WriteBackStore>(*std::move(below), write_back);
   }
 
   // Adds new submissions, the attempts for the previous ones, and their outcomes.

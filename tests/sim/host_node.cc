@@ -127,12 +127,12 @@ bool HostNode::Start() {
     shared_.checker.Fail(format("node {}: a store that lost synced writes opens", id().value()));
   }
   for (SimContext& context : contexts_) context.Revive();
-  raft::LateStoreOptions late;
+  raft::WriteBackStoreOptions late;
   late.interval = absl::Seconds(static_cast<int64_t>(1 + life_ % 4));
   late.at_once = {kControlGroup};
   late.clock = &clock_;
   late.end_bodies_early = options_.mutation == raft::HostMutation::kEndBodiesBeforeRows;
-  store_ = std::make_unique<raft::LateStore>(*std::move(store), late);
+  store_ = std::make_unique<raft::WriteBackStore>(*std::move(store), late);
   wire_ = std::make_unique<Wire>(*this);
   raft::GroupHostOptions options = options_;
   options.seed = luck_.Next() | 1;

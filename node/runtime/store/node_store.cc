@@ -152,11 +152,11 @@ absl::StatusOr<OpenedStore> OpenNodeStore(
         settings.data_dir, identity.cluster_id, cluster_id);
   }
   opened.save_lost_files = [&store = *opened.store] { return raft::SaveLostFiles(store); };
-  raft::LateStoreOptions late;
+  raft::WriteBackStoreOptions late;
   late.bytes_max = settings.storage.young_mail_bytes;
   late.at_once = {kControlGroup};
   late.clock = &clock;
-  opened.store = std::make_unique<raft::LateStore>(std::move(opened.store), late);
+  opened.store = std::make_unique<raft::WriteBackStore>(std::move(opened.store), late);
   HOLDFAST_ASSIGN_OR_RETURN(opened.first_level, ReadFirstLevel(settings));
   return opened;
 }

@@ -38,7 +38,7 @@ PARTS = tuple((part, re.compile(pattern)) for part, pattern in (
                  r"|^holdfast::(admin|command|config|peer|peer_call|queue::rows|snapshot)::"),
     ("RocksDB: flushes", r"^rocksdb::DBImpl::(Background|BGWork)"),
     ("rows read", r"^holdfast::raft::\w*(Batch|Reader|Rows|View)::(Get|Scan|Next)|^holdfast::raft::ScanRows"),
-    ("rows written", r"^holdfast::raft::(\w*Store::CommitState|\w*Batch::|Late)"),
+    ("rows written", r"^holdfast::raft::(\w*Store::CommitState|\w*Batch::|WriteBack)"),
     ("log and bodies", r"^holdfast::raft::(\w*Store::|GroupCommit|Put|Drop|WriteWitness)"),
     # What is left out passes on to RocksDB, or to the disk, for any of the above.
     ("Raft", r"^holdfast::raft::(?!Watched|Engine::|WriteFile|MoveFile)"),

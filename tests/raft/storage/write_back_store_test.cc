@@ -1,4 +1,4 @@
-// Tests the store contract with a LateStore over RocksDB, and the behaviour specific to LateStore.
+// Tests the store contract with a WriteBackStore over RocksDB, and its own behaviour.
 #include "raft/storage/write_back_store.h"
 
 #include <gtest/gtest.h>
@@ -20,8 +20,8 @@ namespace {
 class EagerWorld final : public StoreWorld {
  public:
   EagerWorld() {
-    late_.clock = &clock_;
-    late_.bytes_max = 1;
+    options_.clock = &clock_;
+    options_.bytes_max = 1;
   }
   absl::StatusOr<std::unique_ptr<Store>> Create(const StoreIdentity& identity,
                                                 const std::vector<GroupSeed>& groups) override {
@@ -33,31 +33,31 @@ class EagerWorld final : public StoreWorld {
  private:
   absl::StatusOr<std::unique_ptr<Store>> Cover(absl::StatusOr<std::unique_ptr<Store>> below) {
     HOLDFAST_RETURN_IF_ERROR(below.status());
-    return std::make_unique<LateStore>(*std::move(below), late_);
+    return std::make_unique<WriteBackStore>(*std::move(below), options_);
   }
 
   const std::unique_ptr<StoreWorld> below_ = MakeRocksDbWorld();
   ManualClock clock_{absl::UnixEpoch()};
-  LateStoreOptions late_;
+  WriteBackStoreOptions options_;
 };
 
 std::unique_ptr<StoreWorld> MakeEagerWorld() { return std::make_unique<EagerWorld>(); }
 
-INSTANTIATE_TEST_SUITE_P(Late, StoreContractTest, testing::Values(&MakeEagerWorld));
-INSTANTIATE_TEST_SUITE_P(Late, StoreInstallTest, testing::Values(&MakeEagerWorld));
+INSTANTIATE_TEST_SUITE_P(WriteBack, StoreContractTest, testing::Values(&MakeEagerWorld));
+INSTANTIATE_TEST_SUITE_P(WriteBack, StoreInstallTest, testing::Values(&MakeEagerWorld));
 
-constexpr GroupId kLateGroup{3};
+constexpr GroupId kBufferedGroup{3};
 constexpr GroupId kUrgent{4};
 const std::string kRow = "row";
 
-class LateStoreTest : public testing::Test {
+class WriteBackStoreTest : public testing::Test {
  protected:
-  LateStoreTest() {
+  WriteBackStoreTest() {
     below_.clock = &clock_;
-    late_.clock = &clock_;
-    late_.at_once = {kUrgent};
+    options_.clock = &clock_;
+    options_.at_once = {kUrgent};
     std::vector<GroupSeed> seeds;
-    for (const GroupId group : {kLateGroup, kUrgent}) {
+    for (const GroupId group : {kBufferedGroup, kUrgent}) {
       seeds.push_back({group, 1, {}});
       seeds.back().conf_state.voters = {NodeId(7)};
     }
@@ -65,7 +65,7 @@ class LateStoreTest : public testing::Test {
     Open();
   }
 
-  void Open() { store_ = std::make_unique<LateStore>(*OpenSimStore(disk_, below_), late_); }
+  void Open() { store_ = std::make_unique<WriteBackStore>(*OpenSimStore(disk_, below_), options_); }
   void Crash() {
     store_.reset();
     disk_.CutPower(/*kept=*/0);
@@ -87,7 +87,7 @@ class LateStoreTest : public testing::Test {
     }
     ASSERT_TRUE(store_->Write({write}).ok());
   }
-  std::unique_ptr<StateBatch> Batch(GroupId group = kLateGroup) {
+  std::unique_ptr<StateBatch> Batch(GroupId group = kBufferedGroup) {
     return store_->NewStateBatch(group);
   }
   void Commit(std::unique_ptr<StateBatch> batch, LogIndex applied) {
@@ -98,51 +98,53 @@ class LateStoreTest : public testing::Test {
     batch->Put(kRow, value);
     Commit(std::move(batch), applied);
   }
-  std::string Seen(GroupId group = kLateGroup) const {
+  std::string Seen(GroupId group = kBufferedGroup) const {
     return store_->Reader(group)->Get(kRow)->value_or("");
   }
-  std::string OnDisk(GroupId group = kLateGroup) const {
+  std::string OnDisk(GroupId group = kBufferedGroup) const {
     return NewSimReader(disk_, group)->Get(kRow)->value_or("");
   }
   bool HasBody(LogIndex index) const {
-    return disk_.now().groups.at(kLateGroup).bodies.contains({1, BodyKey{kLateGroup, index, 1, 0}});
+    return disk_.now()
+        .groups.at(kBufferedGroup)
+        .bodies.contains({1, BodyKey{kBufferedGroup, index, 1, 0}});
   }
 
   ManualClock clock_{absl::UnixEpoch()};
   SimDisk disk_;
   SimStoreOptions below_;
-  LateStoreOptions late_;
-  std::unique_ptr<LateStore> store_;
+  WriteBackStoreOptions options_;
+  std::unique_ptr<WriteBackStore> store_;
 };
 
-TEST_F(LateStoreTest, RowsAreReadAtOnceAndWrittenLater) {
-  Log(kLateGroup, 2);
-  Put(kLateGroup, 1, "one");
+TEST_F(WriteBackStoreTest, RowsAreReadAtOnceAndWrittenLater) {
+  Log(kBufferedGroup, 2);
+  Put(kBufferedGroup, 1, "one");
   EXPECT_EQ(Seen(), "one");
   EXPECT_EQ(OnDisk(), "");
-  EXPECT_EQ(store_->LoadGroup(kLateGroup)->applied, 1u);
-  EXPECT_EQ(store_->RowsWritten(kLateGroup), 0u);
+  EXPECT_EQ(store_->LoadGroup(kBufferedGroup)->applied, 1u);
+  EXPECT_EQ(store_->RowsWritten(kBufferedGroup), 0u);
   EXPECT_GT(store_->Counters().unflushed_bytes, 0u);
 
   ASSERT_TRUE(store_->WriteOldRows().ok());
   EXPECT_EQ(OnDisk(), "");
-  clock_.Advance(late_.interval);
+  clock_.Advance(options_.interval);
   ASSERT_TRUE(store_->WriteOldRows().ok());
   EXPECT_EQ(OnDisk(), "one");
   EXPECT_EQ(Seen(), "one");
-  EXPECT_EQ(store_->RowsWritten(kLateGroup), 1u);
+  EXPECT_EQ(store_->RowsWritten(kBufferedGroup), 1u);
   EXPECT_EQ(store_->Counters().unflushed_bytes, 0u);
 }
 
-TEST_F(LateStoreTest, ARangeThatWasEmptyBelowHasWhatIsWrittenThereLater) {
+TEST_F(WriteBackStoreTest, ARangeThatWasEmptyBelowHasWhatIsWrittenThereLater) {
   const auto rows_in = [this](std::string_view from, std::string_view to) {
     return Batch()->Scan(from, to, 10, [](auto, auto) { return true; })->rows;
   };
-  Log(kLateGroup, 1);
+  Log(kBufferedGroup, 1);
   EXPECT_EQ(rows_in("a", "z"), 0u);
-  Put(kLateGroup, 1, "one");
+  Put(kBufferedGroup, 1, "one");
   EXPECT_EQ(rows_in("a", "z"), 1u);
-  ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+  ASSERT_TRUE(store_->WriteRows(kBufferedGroup).ok());
   EXPECT_EQ(rows_in("a", "z"), 1u);
   EXPECT_EQ(rows_in("a", "b"), 0u);
   EXPECT_EQ(rows_in("a", "s"), 1u);
@@ -151,16 +153,16 @@ TEST_F(LateStoreTest, ARangeThatWasEmptyBelowHasWhatIsWrittenThereLater) {
   EXPECT_EQ(rows_in("r", "z"), 1u);
 }
 
-TEST_F(LateStoreTest, RowsInFrontOfALongListAreFoundWhereverTheyComeFrom) {
+TEST_F(WriteBackStoreTest, RowsInFrontOfALongListAreFoundWhereverTheyComeFrom) {
   const auto listed = [this] {
     std::set<std::string> keys;
     const auto take = [&keys](std::string_view key, auto) { return keys.emplace(key).second; };
-    EXPECT_TRUE(store_->Reader(kLateGroup)->Scan("l", "m", 1000, take)->complete);
+    EXPECT_TRUE(store_->Reader(kBufferedGroup)->Scan("l", "m", 1000, take)->complete);
     return keys;
   };
   Random random(1);
   std::set<std::string> expected;
-  Log(kLateGroup, 200);
+  Log(kBufferedGroup, 200);
   for (LogIndex index = 1; index <= 200; ++index) {
     std::unique_ptr<StateBatch> batch = Batch();
     const std::string key = "l" + std::to_string(random.Between(1000, 9999));
@@ -172,78 +174,78 @@ TEST_F(LateStoreTest, RowsInFrontOfALongListAreFoundWhereverTheyComeFrom) {
     Commit(std::move(batch), index);
     ASSERT_EQ(listed(), expected) << index;
     if (random.OneIn(2)) {
-      ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+      ASSERT_TRUE(store_->WriteRows(kBufferedGroup).ok());
     }
   }
 
-  const std::unique_ptr<StateInstall> install = *store_->BeginInstall(kLateGroup);
+  const std::unique_ptr<StateInstall> install = *store_->BeginInstall(kBufferedGroup);
   ASSERT_TRUE(install->PutRows({{"l0", ""}}).ok());
   LogWrite write;
-  write.group = kLateGroup;
-  write.install = {install->generation(), 300, 1, store_->LoadGroup(kLateGroup)->conf_state, 0};
+  write.group = kBufferedGroup;
+  write.install = {install->generation(), 300, 1, store_->LoadGroup(kBufferedGroup)->conf_state, 0};
   ASSERT_TRUE(store_->Write({write}).ok());
-  Log(kLateGroup, 301);
-  Put(kLateGroup, 301, "young");
+  Log(kBufferedGroup, 301);
+  Put(kBufferedGroup, 301, "young");
   EXPECT_EQ(listed(), std::set<std::string>{"l0"});
 }
 
-TEST_F(LateStoreTest, RowsAboveAllOthersOfTheirKindAreFoundOnceTheyAreWritten) {
+TEST_F(WriteBackStoreTest, RowsAboveAllOthersOfTheirKindAreFoundOnceTheyAreWritten) {
   const auto found = [this](std::string_view key) { return Batch()->Get(key)->value_or("none"); };
-  Log(kLateGroup, 2);
+  Log(kBufferedGroup, 2);
   EXPECT_EQ(found("ra"), "none");
-  Put(kLateGroup, 1, "one");
-  ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+  Put(kBufferedGroup, 1, "one");
+  ASSERT_TRUE(store_->WriteRows(kBufferedGroup).ok());
   EXPECT_EQ(found(kRow), "one");
 
-  Log(kLateGroup, 3);  // Its sync covers the rows.
+  Log(kBufferedGroup, 3);  // Its sync covers the rows.
   Crash();
   EXPECT_EQ(found("ra"), "none");
   EXPECT_EQ(found("rz"), "none");
   EXPECT_EQ(found(kRow), "one");
 
-  const std::unique_ptr<StateInstall> install = *store_->BeginInstall(kLateGroup);
+  const std::unique_ptr<StateInstall> install = *store_->BeginInstall(kBufferedGroup);
   ASSERT_TRUE(install->PutRows({{"rz", "nine"}}).ok());
   LogWrite write;
-  write.group = kLateGroup;
-  write.install = {install->generation(), 9, 1, store_->LoadGroup(kLateGroup)->conf_state, 0};
+  write.group = kBufferedGroup;
+  write.install = {install->generation(), 9, 1, store_->LoadGroup(kBufferedGroup)->conf_state, 0};
   ASSERT_TRUE(store_->Write({write}).ok());
   EXPECT_EQ(found("rz"), "nine");
 }
 
-TEST_F(LateStoreTest, ABodyThatIsWantedIsReadOnceFromMemory) {
+TEST_F(WriteBackStoreTest, ABodyThatIsWantedIsReadOnceFromMemory) {
   Entry entry{1, 1, EntryType::kNormal, CommandOf(1, 1), {MakePayload("mail")}};
   const Body given = entry.bodies[0].bytes;
   LogWrite write;
-  write.group = kLateGroup;
+  write.group = kBufferedGroup;
   write.entries = {entry};
   write.bodies_wanted = true;
   ASSERT_TRUE(store_->Write({write}).ok());
   const long holders = given.use_count();
-  EXPECT_EQ(*store_->ReadBody({kLateGroup, 1, 1, 0}), given);
+  EXPECT_EQ(*store_->ReadBody({kBufferedGroup, 1, 1, 0}), given);
   EXPECT_EQ(given.use_count(), holders - 1);
-  EXPECT_EQ(**store_->ReadBody({kLateGroup, 1, 1, 0}), "mail");
+  EXPECT_EQ(**store_->ReadBody({kBufferedGroup, 1, 1, 0}), "mail");
 }
 
-TEST_F(LateStoreTest, AWantedBodyIsGoneWhenItHasEndedOrItsEntryWasReplaced) {
-  Log(kLateGroup, 3, /*bodies_wanted=*/true);
+TEST_F(WriteBackStoreTest, AWantedBodyIsGoneWhenItHasEndedOrItsEntryWasReplaced) {
+  Log(kBufferedGroup, 3, /*bodies_wanted=*/true);
   LogWrite write;
-  write.group = kLateGroup;
+  write.group = kBufferedGroup;
   write.hard_state = HardState{2, NodeId(7), 0};
   write.entries = {{3, 2, EntryType::kNormal, CommandOf(3, 2), {}}};
   ASSERT_TRUE(store_->Write({write}).ok());
-  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kLateGroup, 3, 1, 0}).status()));
+  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kBufferedGroup, 3, 1, 0}).status()));
 
   std::unique_ptr<StateBatch> batch = Batch();
-  batch->DeleteBody({kLateGroup, 1, 1, 0});
+  batch->DeleteBody({kBufferedGroup, 1, 1, 0});
   Commit(std::move(batch), 2);
-  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kLateGroup, 1, 1, 0}).status()));
-  ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
-  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kLateGroup, 1, 1, 0}).status()));
-  EXPECT_EQ(**store_->ReadBody({kLateGroup, 2, 1, 0}), "2");
+  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kBufferedGroup, 1, 1, 0}).status()));
+  ASSERT_TRUE(store_->WriteRows(kBufferedGroup).ok());
+  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kBufferedGroup, 1, 1, 0}).status()));
+  EXPECT_EQ(**store_->ReadBody({kBufferedGroup, 2, 1, 0}), "2");
 }
 
-TEST_F(LateStoreTest, NewRowsThatEndYoungLeaveNoTrace) {
-  Log(kLateGroup, 2);
+TEST_F(WriteBackStoreTest, NewRowsThatEndYoungLeaveNoTrace) {
+  Log(kBufferedGroup, 2);
   std::unique_ptr<StateBatch> batch = Batch();
   batch->PutNew(kRow, "one");
   batch->PutNew("short", "two");
@@ -257,10 +259,10 @@ TEST_F(LateStoreTest, NewRowsThatEndYoungLeaveNoTrace) {
   EXPECT_EQ(store_->Counters().unflushed_bytes, 0u);
 }
 
-TEST_F(LateStoreTest, ANewRowInThePlaceOfAWrittenOneTakesThatAlongWhenItEnds) {
-  Log(kLateGroup, 3);
-  Put(kLateGroup, 1, "one");
-  ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+TEST_F(WriteBackStoreTest, ANewRowInThePlaceOfAWrittenOneTakesThatAlongWhenItEnds) {
+  Log(kBufferedGroup, 3);
+  Put(kBufferedGroup, 1, "one");
+  ASSERT_TRUE(store_->WriteRows(kBufferedGroup).ok());
   std::unique_ptr<StateBatch> batch = Batch();
   batch->Delete(kRow);
   batch->PutNew(kRow, "two");
@@ -268,13 +270,13 @@ TEST_F(LateStoreTest, ANewRowInThePlaceOfAWrittenOneTakesThatAlongWhenItEnds) {
   batch = Batch();
   batch->Delete(kRow);
   Commit(std::move(batch), 3);
-  ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+  ASSERT_TRUE(store_->WriteRows(kBufferedGroup).ok());
   EXPECT_EQ(OnDisk(), "");
   EXPECT_EQ(Seen(), "");
 }
 
-TEST_F(LateStoreTest, MembersAndUrgentGroupsAreWrittenAtOnce) {
-  Log(kLateGroup, 1);
+TEST_F(WriteBackStoreTest, MembersAndUrgentGroupsAreWrittenAtOnce) {
+  Log(kBufferedGroup, 1);
   Log(kUrgent, 1);
   Put(kUrgent, 1, "policy");
   EXPECT_EQ(OnDisk(kUrgent), "policy");
@@ -284,34 +286,34 @@ TEST_F(LateStoreTest, MembersAndUrgentGroupsAreWrittenAtOnce) {
   members.voters = {NodeId(7), NodeId(8)};
   ASSERT_TRUE(store_->CommitState(std::move(batch), {1, 1, members}).ok());
   EXPECT_EQ(OnDisk(), "one");
-  EXPECT_EQ(disk_.now().groups.at(kLateGroup).record.conf_state, members);
+  EXPECT_EQ(disk_.now().groups.at(kBufferedGroup).record.conf_state, members);
 }
 
-TEST_F(LateStoreTest, ACrashTakesRowsAndEndedBodiesBackTogether) {
-  Log(kLateGroup, 2);
-  Put(kLateGroup, 1, "one");
-  ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
-  Log(kLateGroup, 3);  // Its sync covers the rows.
+TEST_F(WriteBackStoreTest, ACrashTakesRowsAndEndedBodiesBackTogether) {
+  Log(kBufferedGroup, 2);
+  Put(kBufferedGroup, 1, "one");
+  ASSERT_TRUE(store_->WriteRows(kBufferedGroup).ok());
+  Log(kBufferedGroup, 3);  // Its sync covers the rows.
   std::unique_ptr<StateBatch> batch = Batch();
   batch->Delete(kRow);
-  batch->DeleteBody({kLateGroup, 1, 1, 0});
+  batch->DeleteBody({kBufferedGroup, 1, 1, 0});
   Commit(std::move(batch), 2);
   EXPECT_EQ(Seen(), "");
-  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kLateGroup, 1, 1, 0}).status()));
+  EXPECT_TRUE(absl::IsNotFound(store_->ReadBody({kBufferedGroup, 1, 1, 0}).status()));
   EXPECT_TRUE(HasBody(1));
 
   Crash();
   EXPECT_EQ(Seen(), "one");
-  EXPECT_EQ(**store_->ReadBody({kLateGroup, 1, 1, 0}), "1");
-  EXPECT_EQ(store_->LoadGroup(kLateGroup)->applied, 1u);
-  EXPECT_EQ(store_->LoadGroup(kLateGroup)->last, 3u);
+  EXPECT_EQ(**store_->ReadBody({kBufferedGroup, 1, 1, 0}), "1");
+  EXPECT_EQ(store_->LoadGroup(kBufferedGroup)->applied, 1u);
+  EXPECT_EQ(store_->LoadGroup(kBufferedGroup)->last, 3u);
 }
 
-TEST_F(LateStoreTest, AStopWritesWhatIsYoung) {
-  Log(kLateGroup, 1);
+TEST_F(WriteBackStoreTest, AStopWritesWhatIsYoung) {
+  Log(kBufferedGroup, 1);
   std::unique_ptr<StateBatch> batch = Batch();
   batch->Put(kRow, "one");
-  batch->DeleteBody({kLateGroup, 1, 1, 0});
+  batch->DeleteBody({kBufferedGroup, 1, 1, 0});
   Commit(std::move(batch), 1);
   ASSERT_TRUE(store_->Close().ok());
   Crash();
@@ -319,10 +321,10 @@ TEST_F(LateStoreTest, AStopWritesWhatIsYoung) {
   EXPECT_FALSE(HasBody(1));
 }
 
-TEST_F(LateStoreTest, ASnapshotIsOfWrittenRowsAndTakesThePlaceOfYoungOnes) {
-  Log(kLateGroup, 2);
-  Put(kLateGroup, 1, "one");
-  const absl::StatusOr<std::unique_ptr<StateView>> view = store_->OpenStateView(kLateGroup);
+TEST_F(WriteBackStoreTest, ASnapshotIsOfWrittenRowsAndTakesThePlaceOfYoungOnes) {
+  Log(kBufferedGroup, 2);
+  Put(kBufferedGroup, 1, "one");
+  const absl::StatusOr<std::unique_ptr<StateView>> view = store_->OpenStateView(kBufferedGroup);
   ASSERT_TRUE(view.ok());
   EXPECT_EQ((*view)->mark().index, 1u);
   EXPECT_EQ(*(*view)->Next(1000), (std::vector<StateView::Row>{{kRow, "one"}}));
@@ -330,37 +332,37 @@ TEST_F(LateStoreTest, ASnapshotIsOfWrittenRowsAndTakesThePlaceOfYoungOnes) {
   std::unique_ptr<StateBatch> batch = Batch();
   batch->Put("young", "gone with the snapshot");
   Commit(std::move(batch), 2);
-  const std::unique_ptr<StateInstall> install = *store_->BeginInstall(kLateGroup);
+  const std::unique_ptr<StateInstall> install = *store_->BeginInstall(kBufferedGroup);
   ASSERT_TRUE(install->PutRows({{kRow, "nine"}}).ok());
   LogWrite write;
-  write.group = kLateGroup;
-  write.install = {install->generation(), 9, 1, store_->LoadGroup(kLateGroup)->conf_state, 0};
+  write.group = kBufferedGroup;
+  write.install = {install->generation(), 9, 1, store_->LoadGroup(kBufferedGroup)->conf_state, 0};
   ASSERT_TRUE(store_->Write({write}).ok());
   EXPECT_EQ(Seen(), "nine");
-  EXPECT_EQ(*store_->Reader(kLateGroup)->Get("young"), std::nullopt);
-  EXPECT_EQ(store_->LoadGroup(kLateGroup)->applied, 9u);
+  EXPECT_EQ(*store_->Reader(kBufferedGroup)->Get("young"), std::nullopt);
+  EXPECT_EQ(store_->LoadGroup(kBufferedGroup)->applied, 9u);
 }
 
-TEST_F(LateStoreTest, ACachedRowEndsWithAWriteAndWithASnapshot) {
-  Log(kLateGroup, 2);
+TEST_F(WriteBackStoreTest, ACachedRowEndsWithAWriteAndWithASnapshot) {
+  Log(kBufferedGroup, 2);
   for (const LogIndex index : {1, 2}) {
-    Put(kLateGroup, index, std::to_string(index));
-    ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+    Put(kBufferedGroup, index, std::to_string(index));
+    ASSERT_TRUE(store_->WriteRows(kBufferedGroup).ok());
     EXPECT_EQ(Seen(), std::to_string(index));
   }
-  const std::unique_ptr<StateInstall> install = *store_->BeginInstall(kLateGroup);
+  const std::unique_ptr<StateInstall> install = *store_->BeginInstall(kBufferedGroup);
   LogWrite write;
-  write.group = kLateGroup;
-  write.install = {install->generation(), 9, 1, store_->LoadGroup(kLateGroup)->conf_state, 0};
+  write.group = kBufferedGroup;
+  write.install = {install->generation(), 9, 1, store_->LoadGroup(kBufferedGroup)->conf_state, 0};
   ASSERT_TRUE(store_->Write({write}).ok());
   EXPECT_EQ(Seen(), "");
 }
 
-TEST_F(LateStoreTest, AFailedStoreTakesNoMoreRows) {
-  Log(kLateGroup, 2);
+TEST_F(WriteBackStoreTest, AFailedStoreTakesNoMoreRows) {
+  Log(kBufferedGroup, 2);
   disk_.FailAt(0, /*takes_effect=*/false);
-  Put(kLateGroup, 1, "one");
-  EXPECT_FALSE(store_->WriteRows(kLateGroup).ok());
+  Put(kBufferedGroup, 1, "one");
+  EXPECT_FALSE(store_->WriteRows(kBufferedGroup).ok());
   EXPECT_FALSE(store_->CommitState(Batch(), {2, 1, std::nullopt}).ok());
 }
 
@@ -395,7 +397,7 @@ std::string Scanned(const StateReader& reader, const std::string& from, const st
 }
 
 // Rows of three ages, the newest in a batch that is not committed, look like one table.
-TEST_F(LateStoreTest, RowsOfAllAgesAreOneTable) {
+TEST_F(WriteBackStoreTest, RowsOfAllAgesAreOneTable) {
   Random rng(7);
   Model committed;
   LogIndex applied = 0;
@@ -420,7 +422,7 @@ TEST_F(LateStoreTest, RowsOfAllAgesAreOneTable) {
     for (int look = 0; look < 40; ++look) {
       const std::string key = any_key();
       EXPECT_EQ(batch->Get(key)->value_or(""), changed.contains(key) ? changed.at(key) : "");
-      EXPECT_EQ(store_->Reader(kLateGroup)->Get(key)->value_or(""),
+      EXPECT_EQ(store_->Reader(kBufferedGroup)->Get(key)->value_or(""),
                 committed.contains(key) ? committed.at(key) : "");
     }
     for (int scan = 0; scan < 8; ++scan) {
@@ -430,14 +432,14 @@ TEST_F(LateStoreTest, RowsOfAllAgesAreOneTable) {
       const size_t rows_max = rng.OneIn(2) ? 1000 : rng.Below(400);
       EXPECT_EQ(Scanned(*batch, from, to, 1), Expected(changed, from, to, 1));
       EXPECT_EQ(Scanned(*batch, from, to, rows_max), Expected(changed, from, to, rows_max));
-      EXPECT_EQ(Scanned(*store_->Reader(kLateGroup), from, to, rows_max),
+      EXPECT_EQ(Scanned(*store_->Reader(kBufferedGroup), from, to, rows_max),
                 Expected(committed, from, to, rows_max));
     }
-    Log(kLateGroup, ++applied);
+    Log(kBufferedGroup, ++applied);
     Commit(std::move(batch), applied);
     committed = changed;
     if (rng.OneIn(6)) {
-      ASSERT_TRUE(store_->WriteRows(kLateGroup).ok());
+      ASSERT_TRUE(store_->WriteRows(kBufferedGroup).ok());
     }
   }
 }
