@@ -1,13 +1,9 @@
-// `holdfast backup` and `holdfast restore`: policy, users, keys, secrets and tables in a file.
+// `holdfast backup`: policy, users, keys, secrets and tables in a file.
 #include <fmt/ranges.h>
 #include <google/protobuf/text_format.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
-#include <filesystem>
-#include <fstream>
 #include <memory>
 #include <optional>
 #include <string>
@@ -20,10 +16,10 @@
 #include "node/common/member_settings.h"
 #include "node/common/new_file.h"
 #include "ops/cli/apply/cluster_state.h"
+#include "ops/cli/backup_input.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
-#include "ops/cli/setup_restore.h"
 #include "proto/backup.grpc.pb.h"
 #include "proto/record.pb.h"
 
@@ -33,11 +29,6 @@ namespace {
 using BackupStub = admin::Backups::Stub;
 
 constexpr double kBackupSeconds = 300;
-constexpr double kRestoreSeconds = 300;
-// A restore gets a second more for this many rows of tables.
-constexpr double kRestoredRowsPerSecond = 5000;
-// Well below the message size limit of the admin socket.
-constexpr size_t kPieceBytes = 256 << 10;
 
 struct BackupArguments {
   std::string file;
@@ -87,58 +78,6 @@ std::optional<uint64_t> WriteBackup(Session& session, const std::string& path) {
   if (absl::IsCancelled(written) || !session.Check(written)) return std::nullopt;
   return bytes;
 }
-
-// A backup file that is being read. Its methods print their errors.
-class BackupInput {
- public:
-  BackupInput(Session& session, const std::string& path)
-      : session_(session), path_(path), reader_(path == "-" ? session.in() : file_) {}
-
-  // Reads, verifies and parses what precedes the rows of the tables.
-  bool Read(admin::Backup* backup) {
-    if (path_ != "-") {
-      std::error_code none;
-      const bool is_folder = std::filesystem::is_directory(path_, none);
-      errno = 0;
-      file_.open(path_, std::ios::binary);
-      if (is_folder || !file_.is_open()) {
-        session_.Fail(
-            format("cannot read {}: {}", path_, std::strerror(is_folder ? EISDIR : errno)));
-        return false;
-      }
-    }
-    const absl::StatusOr<std::string> content = reader_.Content();
-    if (!content.ok()) return session_.Check(Named(content.status()));
-    if (backup->ParseFromString(*content)) return true;
-    return session_.Check(Named(absl::InvalidArgumentError(
-        "was created by another program or by a newer version of Holdfast")));
-  }
-
-  // Empty at the end. The error is for the caller to print.
-  absl::StatusOr<std::string> NextRows() {
-    absl::StatusOr<std::string> rows = reader_.Rows();
-    if (!rows.ok()) return Named(rows.status());
-    return rows;
-  }
-
-  bool VerifyRows() {
-    while (true) {
-      const absl::StatusOr<std::string> rows = NextRows();
-      if (!rows.ok() || rows->empty()) return session_.Check(rows.status());
-    }
-  }
-
- private:
-  absl::Status Named(const absl::Status& problem) const {
-    return MakeStatus(problem.code(), "{} {}", path_ == "-" ? "standard input" : path_,
-                      Message(problem));
-  }
-
-  Session& session_;
-  const std::string path_;
-  std::ifstream file_;
-  BackupFileReader reader_;
-};
 
 void MakeFile(Session& session, const std::string& path) {
   if (path != "-" && FileExists(path)) {
@@ -271,74 +210,6 @@ void ShowBackup(Session& session, const BackupArguments& wanted) {
   table.Print(session.out());
 }
 
-void PrintRestored(Session& session, const admin::BackupRestoreResponse& answer, bool dry_run) {
-  std::ostream& out = session.out();
-  out << format("{} the backup of {}, made {}\n", dry_run ? "would restore" : "restored",
-                Shown(answer.cluster_id()), TimeText(answer.made()));
-  if (answer.policy_version() != 0) {
-    out << format("  policy     version {}, and {} earlier\n", answer.policy_version(),
-                  answer.policies() - 1);
-  } else if (answer.policies() != 0) {
-    out << format("  policy     {} of its history\n", CountOf(answer.policies(), "version"));
-  } else {
-    out << "  policy     already present\n";
-  }
-  out << format("  secrets    {}\n  users      {}\n  DKIM keys  {}\n  pauses     {}\n",
-                answer.secrets(), answer.users(), answer.dkim_keys(), answer.pauses());
-  if (answer.accounts() != 0) out << format("  accounts   {}\n", answer.accounts());
-  if (answer.certificates() != 0) {
-    out << format("  TLS        {}\n", CountOf(answer.certificates(), "certificate"));
-  }
-  for (const admin::BackupTable& table : answer.tables()) {
-    out << format("  table      {}: {}\n", Shown(table.name()), CountOf(table.rows(), "row"));
-  }
-  for (const std::string& name : answer.replaced()) {
-    out << format("  {} {}\n", dry_run ? "would replace" : "replaced", Shown(name));
-  }
-  out << "\n"
-         "Remaining steps:\n";
-  for (const std::string& line : answer.left_to_do()) out << "- " << Shown(line) << '\n';
-}
-
-bool SendBackup(Session& session, const std::string& path, const admin::BackupRestoreRequest& first,
-                bool has_timeout, admin::BackupRestoreResponse* answer) {
-  admin::Backup backup;
-  BackupInput input(session, path);
-  if (!input.Read(&backup)) return false;
-  // The audit log is not restored: this cluster has its own.
-  backup.clear_audit();
-  const std::string bytes = backup.SerializeAsString();
-  double rows = 0;
-  for (const admin::BackupTable& table : backup.tables()) rows += static_cast<double>(table.rows());
-  if (!has_timeout) session.AllowSeconds(kRestoreSeconds + rows / kRestoredRowsPerSecond);
-  size_t sent = 0;
-  bool complete = backup.tables().empty();
-  const auto next = [&](admin::BackupRestoreRequest* request) -> absl::StatusOr<bool> {
-    if (sent == 0) *request = first;
-    if (sent == 0 || sent < bytes.size()) {
-      request->set_content(bytes.substr(sent, kPieceBytes));
-      sent += kPieceBytes;
-      return true;
-    }
-    if (complete) return false;
-    HOLDFAST_ASSIGN_OR_RETURN(*request->mutable_rows(), input.NextRows());
-    complete = request->rows().empty();
-    request->set_rows_complete(complete);
-    return true;
-  };
-  return session.SendEach(&BackupStub::BackupRestore, next, answer);
-}
-
-void Restore(Session& session, const std::string& path, const admin::BackupRestoreRequest& first,
-             bool has_timeout) {
-  const bool dry_run = first.dry_run();
-  admin::BackupRestoreResponse answer;
-  if (!SendBackup(session, path, first, has_timeout, &answer)) return;
-  if (session.json()) return session.PrintJson(answer);
-  PrintRestored(session, answer, dry_run);
-  if (!dry_run) session.TellWhere();
-}
-
 void AddMake(CLI::App& app, Session& session) {
   CLI::App* const backup =
       app.add_subcommand("backup", "Back up policy, users, keys, secrets and hosted domains");
@@ -381,42 +252,7 @@ void AddMake(CLI::App& app, Session& session) {
   });
 }
 
-void AddRestore(CLI::App& app, Session& session) {
-  CLI::App* const verb = app.add_subcommand("restore", "Restore a backup into a new cluster");
-  const auto file = std::make_shared<std::string>();
-  const auto request = std::make_shared<admin::BackupRestoreRequest>();
-  verb->add_option("FILE", *file, "backup file; - for standard input")->required();
-  verb->add_flag_callback(
-      "--dry-run", [request] { request->set_dry_run(true); },
-      "show what would be restored, and change nothing");
-  verb->add_flag_callback(
-      "--force", [request] { request->set_force(true); },
-      "restore even if the cluster already has a policy, users or keys");
-  verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
-  verb->footer(
-      "If the command is interrupted, run it again to resume.\n"
-      "Examples:\n"
-      "  holdfast restore holdfast.backup --dry-run\n"
-      "  holdfast restore holdfast.backup --reason \"new machines\"");
-  session.OnRun(verb, [&session, &app, file, request] {
-    Restore(session, *file, *request, app.count("--timeout") != 0);
-  });
-}
-
 }  // namespace
-
-bool VerifyBackupFile(Session& session, const std::string& path, admin::Backup* backup) {
-  BackupInput input(session, path);
-  return input.Read(backup) && (backup->tables().empty() || input.VerifyRows());
-}
-
-bool RestoreBackupFile(Session& session, const std::string& path, const std::string& reason,
-                       bool dry_run, admin::BackupRestoreResponse* restored) {
-  admin::BackupRestoreRequest request;
-  request.set_dry_run(dry_run);
-  request.set_reason(reason);
-  return SendBackup(session, path, request, /*has_timeout=*/false, restored);
-}
 
 void AddBackup(CLI::App& app, Session& session) {
   AddMake(app, session);

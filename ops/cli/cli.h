@@ -9,24 +9,16 @@
 #pragma once
 
 #include <functional>
-#include <istream>
-#include <ostream>
 #include <string>
 #include <vector>
+
+#include "ops/cli/streams.h"
 
 namespace CLI {
 class App;
 }
 
 namespace holdfast::cli {
-
-enum ExitCode { kDone = 0, kFailed = 1, kUsage = 2, kUnreachable = 3, kDifferent = 4 };
-
-struct Streams {
-  std::istream& in;
-  std::ostream& out;
-  std::ostream& err;
-};
 
 // `arguments` without the program's name.
 int RunCli(const std::vector<std::string>& arguments, const Streams& streams);

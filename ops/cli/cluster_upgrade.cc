@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "node/common/new_file.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/local_restart.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/remote_node.h"
 #include "ops/cli/remote/rolling_restart.h"
@@ -13,7 +14,7 @@
 #include "ops/cli/setup/certificates.h"
 #include "ops/cli/setup/node_program.h"
 #include "ops/cli/setup/run_program.h"
-#include "ops/cli/ssh_steps.h"
+#include "ops/cli/ssh_options.h"
 
 namespace holdfast::cli {
 namespace {

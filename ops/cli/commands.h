@@ -55,27 +55,12 @@ void AddTls(CLI::App& app, Session& session);
 void AddUser(CLI::App& app, Session& session);
 void AddAuth(CLI::App& app, Session& session);
 void AddBackup(CLI::App& app, Session& session);
+void AddRestore(CLI::App& app, Session& session);
 void AddSuppression(CLI::App& app, Session& session);
-
-// `holdfast node restart`, and waits until all nodes are together. `config` is its node file. False
-// when it failed.
-bool RestartThisNode(Session& session, const std::string& service, const std::string& config);
-// Asks the node whether the addresses in its node file are available. False: an error was printed.
-bool CanBindAfterRestart(Session& session);
-
-// Whether the node file `config` is that of node `node_id`. If not, that is printed as a failure.
-bool IsNodeFileOf(Session& session, const std::string& config, uint64_t node_id);
-
-// Prints the settings that the policy `before` has and `after` lacks.
-void NoteRemovedSettings(Session& session, std::string_view before, std::string_view after,
-                         std::string_view sort = "note");
 
 // One a line, as compilers do, so that editors can jump there. `sort` precedes each text.
 void PrintProblems(const google::protobuf::RepeatedPtrField<admin::PolicyProblem>& problems,
                    const std::string& file, std::string_view sort, Session& session);
-
-// Drops a byte order mark and trailing blank lines, but not blanks at the end of the value's line.
-std::string TrimSecret(std::string value);
 
 // For the option --if-missing.
 inline constexpr const char* kIfMissingHelp = "succeed without a change if it exists already";
@@ -94,10 +79,6 @@ void AddWebhook(CLI::App& app, Session& session);
 void AddDebug(CLI::App& app, Session& session);
 void AddDomain(CLI::App& app, Session& session);
 void AddDoctor(CLI::App& app, Session& session);
-// Prints what `holdfast doctor --problems` finds, at the end of a command whose exit code stays.
-void PrintDoctorProblems(Session& session);
-// How both print a verdict: "FAIL" for "fail".
-std::string_view VerdictMark(std::string_view verdict);
 void AddHosted(CLI::App& app, Session& session);
 void AddRecipients(CLI::App& app, Session& session);
 

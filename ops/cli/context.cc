@@ -18,6 +18,7 @@
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/certificates.h"
 #include "ops/cli/setup/node_program.h"
+#include "ops/cli/ssh_options.h"
 #include "ops/cli/ssh_steps.h"
 
 namespace holdfast::cli {

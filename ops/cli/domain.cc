@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "ops/cli/commands.h"
+#include "ops/cli/diagnosis.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "proto/domains.grpc.pb.h"
@@ -105,12 +106,6 @@ void AddDomainCheck(CLI::App* domain, Session& session) {
 }
 
 }  // namespace
-
-std::string_view VerdictMark(std::string_view verdict) {
-  if (verdict == "fail") return "FAIL";
-  if (verdict == "unknown") return "?";
-  return verdict;
-}
 
 void AddDomain(CLI::App& app, Session& session) {
   CLI::App* const domain = app.add_subcommand("domain", "Check the DNS setup of sending domains");

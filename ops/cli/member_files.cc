@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "node/common/new_file.h"
 #include "node/config/saved_settings.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/local_restart.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/bundle.h"
 #include "ops/cli/setup/node_program.h"

@@ -21,6 +21,7 @@
 #include "ops/cli/formats/config_settings.h"
 #include "ops/cli/formats/size_units.h"
 #include "ops/cli/output/table_print.h"
+#include "ops/cli/policy_changes.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup/run_program.h"
 
@@ -30,8 +31,6 @@ namespace {
 using Stub = admin::Admin::Stub;
 using Problems = google::protobuf::RepeatedPtrField<admin::PolicyProblem>;
 
-constexpr size_t kRemovedLinesMax = 20;
-constexpr size_t kRemovedLineCharactersMax = 300;
 // How many versions are searched for the one that a file was copied from.
 constexpr uint32_t kBaseVersionsMax = 20;
 
@@ -169,18 +168,6 @@ void AddDiff(CLI::App* policy, Session& session) {
     if (session.json()) return;
     session.out() << (response.diff().empty() ? "no difference\n" : response.diff());
   });
-}
-
-void PrintSettings(std::ostream& out, std::string_view title, const ConfigSettings& settings) {
-  const std::vector<std::string> lines = SettingLines(settings);
-  if (lines.empty()) return;
-  out << title << '\n';
-  for (size_t i = 0; i < std::min(lines.size(), kRemovedLinesMax); ++i) {
-    out << "  " << Shown(lines[i], kRemovedLineCharactersMax) << '\n';
-  }
-  if (lines.size() > kRemovedLinesMax) {
-    out << format("  and {} more; see `holdfast policy diff`\n", lines.size() - kRemovedLinesMax);
-  }
 }
 
 // Empty if the node does not have that version.
@@ -474,15 +461,6 @@ void PrintProblems(const Problems& problems, const std::string& file, std::strin
         problem.line() == 0 ? file : format("{}:{}:{}", file, problem.line(), problem.column());
     session.err() << format("{}: {}{}\n", place, sort, Shown(problem.text()));
   }
-}
-
-void NoteRemovedSettings(Session& session, std::string_view before, std::string_view after,
-                         std::string_view sort) {
-  const std::optional<ConfigSettings> old_settings = PolicySettingsOf(before);
-  const std::optional<ConfigSettings> new_settings = PolicySettingsOf(after);
-  if (!old_settings || !new_settings) return;
-  PrintSettings(session.err(), format("{}: these settings were removed or changed:", sort),
-                SettingsWithout(*old_settings, *new_settings));
 }
 
 void AddPolicy(CLI::App& app, Session& session) {

@@ -1,10 +1,11 @@
 // Session::ReadSecret: reads a value without showing it on the screen or in the process list.
+#include "ops/cli/read_secret.h"
+
 #include <termios.h>
 #include <unistd.h>
 
 #include <iostream>
 
-#include "ops/cli/commands.h"
 #include "ops/cli/session.h"
 
 namespace holdfast::cli {

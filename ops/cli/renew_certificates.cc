@@ -17,7 +17,7 @@
 #include "ops/cli/remote/remote_node.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/node_program.h"
-#include "ops/cli/ssh_steps.h"
+#include "ops/cli/ssh_options.h"
 
 namespace holdfast::cli {
 namespace {

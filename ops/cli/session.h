@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "base/status.h"
-#include "ops/cli/cli.h"
 #include "ops/cli/output/node_names.h"
+#include "ops/cli/streams.h"
 #include "proto/admin.grpc.pb.h"
 #include "proto/bundle.pb.h"
 

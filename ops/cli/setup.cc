@@ -22,6 +22,7 @@
 #include "node/config/saved_settings.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/join_checks.h"
+#include "ops/cli/local_restart.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
 #include "ops/cli/setup/bundle.h"
@@ -472,6 +473,38 @@ class Setup {
   bool adds_domains_ = true;   // False: `member_` has dealt with those in `given_`.
   bool awaits_start_ = false;  // The node file has changed, and nothing can restart the node.
 };
+
+void AddServiceOptions(CLI::App& setup, ServiceOptions& options) {
+  setup.add_flag("--acme", options.acme,
+                 "obtain and renew TLS certificates from Let's Encrypt; opens port 80");
+  setup.add_flag("--accept-terms", options.accept_terms, "accept the ACME CA's terms of service");
+  setup
+      .add_option("--shared-name", options.shared_names,
+                  "name with the addresses of all nodes, for which ACME also obtains a certificate")
+      ->delimiter(',');
+  setup.add_option("--acme-directory", options.acme_directory, "directory URL of another ACME CA");
+  setup.add_option(
+      "--acme-authority", options.acme_authority_file,
+      "PEM certificates that verify that directory's server; default: the system's CAs");
+  setup.add_option("--acme-address", options.acme_address,
+                   "answer ACME challenges on this address instead, behind a web server");
+  setup.add_option("--tls-file", options.tls_files,
+                   "PEM files with a certificate, its chain and its key, to store in the cluster");
+  setup.add_flag("--submission", options.submission, "open ports 587 and 465 for SMTP AUTH");
+  setup.add_flag("--api", options.api, "serve the HTTP API on port 443");
+  setup.add_option("--api-address", options.api_address, "serve the HTTP API on this address");
+  setup.add_flag("--console", options.console, "serve the web console over HTTPS on port 7443");
+  setup.add_option("--console-address", options.console_address,
+                   "the same as --console, on this address");
+  setup.add_option("--dkim", options.dkim_domains, "create a DKIM key for this sender domain")
+      ->delimiter(',');
+  setup.add_option("--return-domain", options.return_domain,
+                   "domain that receives the bounces of the stream `bulk`; opens port 25");
+  setup.add_option("--unsubscribe-url", options.unsubscribe_url,
+                   "public URL of the HTTP API, for one-click unsubscribe in the stream `bulk`");
+  setup.add_flag("--remote-admin", options.remote_admin,
+                 "open port 7027 for remote administration, as `cluster grow` does");
+}
 
 void AddOptions(CLI::App* setup, SetupRequest& request) {
   SetupAnswers& answers = request.answers;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "ops/cli/backup_input.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/setup/secrets_key.h"
 

@@ -45,9 +45,4 @@ class SetupRestore {
   admin::Backup backup_;
 };
 
-// Defined in backup.cc. The first checks the whole file, and returns what precedes its tables.
-bool VerifyBackupFile(Session& session, const std::string& path, admin::Backup* backup);
-bool RestoreBackupFile(Session& session, const std::string& path, const std::string& reason,
-                       bool dry_run, admin::BackupRestoreResponse* restored);
-
 }  // namespace holdfast::cli

@@ -4,14 +4,12 @@
 #include <fmt/ranges.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
 
 #include "base/text.h"
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
-#include "ops/cli/commands.h"
 #include "ops/cli/member_files.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/setup/certificates.h"
@@ -59,38 +57,6 @@ bool HasStoredRecord(const admin::Backup& stored, std::string_view kind, std::st
 }
 
 }  // namespace
-
-void AddServiceOptions(CLI::App& setup, ServiceOptions& options) {
-  setup.add_flag("--acme", options.acme,
-                 "obtain and renew TLS certificates from Let's Encrypt; opens port 80");
-  setup.add_flag("--accept-terms", options.accept_terms, "accept the ACME CA's terms of service");
-  setup
-      .add_option("--shared-name", options.shared_names,
-                  "name with the addresses of all nodes, for which ACME also obtains a certificate")
-      ->delimiter(',');
-  setup.add_option("--acme-directory", options.acme_directory, "directory URL of another ACME CA");
-  setup.add_option(
-      "--acme-authority", options.acme_authority_file,
-      "PEM certificates that verify that directory's server; default: the system's CAs");
-  setup.add_option("--acme-address", options.acme_address,
-                   "answer ACME challenges on this address instead, behind a web server");
-  setup.add_option("--tls-file", options.tls_files,
-                   "PEM files with a certificate, its chain and its key, to store in the cluster");
-  setup.add_flag("--submission", options.submission, "open ports 587 and 465 for SMTP AUTH");
-  setup.add_flag("--api", options.api, "serve the HTTP API on port 443");
-  setup.add_option("--api-address", options.api_address, "serve the HTTP API on this address");
-  setup.add_flag("--console", options.console, "serve the web console over HTTPS on port 7443");
-  setup.add_option("--console-address", options.console_address,
-                   "the same as --console, on this address");
-  setup.add_option("--dkim", options.dkim_domains, "create a DKIM key for this sender domain")
-      ->delimiter(',');
-  setup.add_option("--return-domain", options.return_domain,
-                   "domain that receives the bounces of the stream `bulk`; opens port 25");
-  setup.add_option("--unsubscribe-url", options.unsubscribe_url,
-                   "public URL of the HTTP API, for one-click unsubscribe in the stream `bulk`");
-  setup.add_flag("--remote-admin", options.remote_admin,
-                 "open port 7027 for remote administration, as `cluster grow` does");
-}
 
 bool SetupServices::Accept(const absl::Status& status) {
   return status.ok() || session_.Check(Annotate(status, "nothing was changed"));

@@ -20,8 +20,6 @@ struct NodeSettings;
 
 namespace holdfast::cli {
 
-void AddServiceOptions(CLI::App& setup, ServiceOptions& options);
-
 class SetupServices {
  public:
   SetupServices(Steps& steps, ServiceOptions options)

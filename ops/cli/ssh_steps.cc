@@ -1,6 +1,5 @@
 #include "ops/cli/ssh_steps.h"
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -44,16 +43,6 @@ std::string PendingMembership(const admin::ClusterStatusResponse& cluster,
 }
 
 }  // namespace
-
-void AddSshOptions(CLI::App* command, SshOptions* options, CLI::Option* needed) {
-  for (CLI::Option* const option :
-       {command->add_option("--ssh-user", options->user,
-                            "user for ssh: root, or one with sudo without a password"),
-        command->add_option("--ssh-command", options->command,
-                            "ssh with further options, such as 'ssh -i KEY -p 2222'")}) {
-    if (needed != nullptr) option->needs(needed);
-  }
-}
 
 absl::Status CheckNewMachine(const SshHost& host, uint64_t node_id, const std::string& directory,
                              bool gets_package, bool has_begun) {

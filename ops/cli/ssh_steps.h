@@ -13,14 +13,7 @@
 #include "ops/cli/session.h"
 #include "ops/cli/setup/grow_plan.h"
 
-namespace CLI {
-class Option;
-}
-
 namespace holdfast::cli {
-
-// Adds --ssh-user and --ssh-command, which require the option `needed` unless that is null.
-void AddSshOptions(CLI::App* command, SshOptions* options, CLI::Option* needed);
 
 // Checks, without changing it, that the machine can become node `node_id`. If that `has_begun`, the
 // machine must still have its files.

@@ -1,0 +1,13 @@
+// ops/cli/read_secret.h
+// Cleans a secret that was read from a file or a pipe.
+// Threads: pure.
+#pragma once
+
+#include <string>
+
+namespace holdfast::cli {
+
+// Drops a byte order mark and trailing blank lines, but not blanks at the end of the value's line.
+std::string TrimSecret(std::string value);
+
+}  // namespace holdfast::cli
