@@ -1,4 +1,4 @@
-// `holdfast apply` and `holdfast export`: a cluster as one file. ops/cli/apply plans the changes.
+// `holdfast apply`: makes a cluster match one file. ops/cli/apply plans the changes.
 #include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
@@ -14,6 +14,7 @@
 #include "ops/cli/apply/apply_plan.h"
 #include "ops/cli/commands.h"
 #include "ops/cli/confirmation.h"
+#include "ops/cli/export.h"
 #include "ops/cli/member_changes.h"
 #include "ops/cli/members.h"
 #include "ops/cli/output/table_print.h"
@@ -52,29 +53,6 @@ constexpr std::tuple kApplyMethods = {
     &admin::Accounts::Stub::AccountRemove};
 static_assert(std::tuple_size_v<decltype(kApplyMethods)> ==
               std::variant_size_v<ApplyStep::Request>);
-
-bool ReadMembership(Session& session, ClusterState* state) {
-  if (!ReadMembers(session, &state->cluster, &state->members)) return false;
-  if (state->cluster.feature_level() == 0) {
-    session.Fail("the node is starting and does not know the cluster's state yet; try again");
-    return false;
-  }
-  if (const std::string missing = MissingMajority(state->cluster); !missing.empty()) {
-    session.err() << format("note: this node's view may be out of date: {}\n", Shown(missing));
-  }
-  return true;
-}
-
-bool ReadClusterObjects(Session& session, ClusterState* state) {
-  session.RenewDefaultTimeout();
-  return session.Call(&admin::Admin::Stub::PolicyShow, {}, &state->policy) &&
-         session.Call(&admin::Secrets::Stub::SecretList, {}, &state->secrets) &&
-         session.Call(&admin::Users::Stub::UserList, {}, &state->users) &&
-         session.Call(&admin::Dkim::Stub::DkimList, {}, &state->dkim) &&
-         session.Call(&admin::Acme::Stub::AcmeStatus, {}, &state->acme) &&
-         session.Call(&admin::Webhooks::Stub::WebhookList, {}, &state->webhooks) &&
-         session.Call(&admin::Accounts::Stub::AccountList, {}, &state->accounts);
-}
 
 absl::StatusOr<std::string> ReadReferencedSecret(const std::filesystem::path& cluster_file,
                                                  const config::SecretReference& reference) {
@@ -500,22 +478,6 @@ void AddClusterApply(CLI::App& app, Session& session) {
     arguments->asks = !arguments->dry_run && ShouldAskAbout(session, *verb, arguments->file);
     arguments->warns = !arguments->dry_run && !arguments->asks && verb->count("--yes") == 0;
     ApplyRun(session, *arguments).Run();
-  });
-}
-
-void AddClusterExport(CLI::App& app, Session& session) {
-  CLI::App* const verb =
-      app.add_subcommand("export", "Print the cluster file for `holdfast apply`");
-  verb->footer(
-      "It has no passwords, keys, webhook URLs or tables; `holdfast backup` saves those.\n"
-      "Examples:\n  holdfast export > cluster.textproto");
-  session.OnRun(verb, [&session] {
-    ClusterState state;
-    if (!ReadMembership(session, &state) || !ReadClusterObjects(session, &state)) return;
-    admin::ExportReport report;
-    report.set_text(ClusterFileText(EntriesOf(state), state.policy.policy_text()));
-    if (session.json()) return session.PrintJson(report);
-    if (!(session.out() << report.text() << std::flush)) session.Fail("cannot write the output");
   });
 }
 

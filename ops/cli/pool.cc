@@ -1,4 +1,4 @@
-// `holdfast pool ...` and `holdfast policy providers`: source addresses of mail in streams.
+// `holdfast pool ...`: source addresses of mail in streams.
 #include <fmt/ranges.h>
 
 #include <CLI/CLI.hpp>
@@ -10,7 +10,6 @@
 #include "ops/cli/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/session.h"
-#include "ops/cli/setup/provider_limits.h"
 #include "proto/pools.grpc.pb.h"
 
 namespace holdfast::cli {
@@ -98,24 +97,6 @@ void AddPool(CLI::App& app, Session& session) {
       PrintPoolAddresses(response, session.Names(), session.out());
       PrintPoolReceivers(response, session.out());
     });
-  });
-}
-
-void AddProviders(CLI::App& policy, Session& session) {
-  CLI::App* const verb = policy.add_subcommand(
-      "providers", "Print starting limits for Google, Microsoft and other large providers");
-  verb->footer(
-      "Prints policy text and changes nothing. It needs no running node.\n"
-      "Examples:\n"
-      "  holdfast policy show > policy.textproto && holdfast policy providers >> policy.textproto");
-  session.OnRun(verb, [&session] {
-    if (!session.json()) {
-      session.out() << kProviderLimits;
-      return;
-    }
-    admin::PolicyShowResponse shown;
-    shown.set_policy_text(std::string(kProviderLimits));
-    session.PrintJson(shown);
   });
 }
 
