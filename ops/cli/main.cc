@@ -2,7 +2,7 @@
 
 #include <iostream>
 
-#include "ops/cli/cli.h"
+#include "ops/cli/commands/cli.h"
 
 int main(int argc, char** argv) {
   // gRPC's threads may still use OpenSSL while the process exits.

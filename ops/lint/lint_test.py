@@ -233,7 +233,8 @@ def only_hints_for_the_cli_name_commands() -> None:
                                            "user list`");
                 return InvalidInput("name", "expected xn--abc or -----BEGIN");"""
     found: list[int] = []
-    for path in ("node/admin/services/new_service.cc", "node/admin/services/backup_service.cc", "ops/cli/user.cc"):
+    for path in ("node/admin/services/new_service.cc", "node/admin/services/backup_service.cc",
+                 "ops/cli/commands/user.cc"):
         check_error_texts(path, source, lambda path, number, text: found.append(number))
     expect_equal(found, [2, 3], "lines")
 

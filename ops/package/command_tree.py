@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 TEXT_COLUMN = 30  # Where CLI11 begins the texts of a list.
 SECTION = re.compile(r"(Positionals|Options|Subcommands|Commands for [\w ]+):")
-# The layout of ops/cli/help_format.h.
+# The layout of ops/cli/core/help_format.h.
 PLAIN_LABEL = re.compile(r"(?P<names>\S+)(?: (?:(?P<value>[A-Z_]+|HOST:PORT|ID=HOST)|(?P<choices>\S+\|\S+)))?")
 # CLI11's own layout, which releases up to 0.3.0 use.
 LABEL = re.compile(r"""

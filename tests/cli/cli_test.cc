@@ -12,7 +12,7 @@
 #include "base/status.h"
 #include "node/admin/core/admin_service.h"
 #include "node/common/version.h"
-#include "ops/cli/cli.h"
+#include "ops/cli/commands/cli.h"
 #include "tests/testing/admin/fake_admin.h"
 
 namespace holdfast {

@@ -9,7 +9,7 @@
 
 #include "base/status.h"
 #include "node/admin/core/admin_service.h"
-#include "ops/cli/cli.h"
+#include "ops/cli/commands/cli.h"
 #include "tests/testing/admin/fake_admin.h"
 
 namespace holdfast {

@@ -3,7 +3,7 @@
 
 #include <sstream>
 
-#include "ops/cli/cli.h"
+#include "ops/cli/commands/cli.h"
 
 namespace holdfast::cli {
 namespace {

@@ -1,5 +1,5 @@
 // Walks the whole command tree, and checks that one word means one thing.
-#include "ops/cli/vocabulary.h"
+#include "ops/cli/core/vocabulary.h"
 
 #include <gtest/gtest.h>
 
@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "ops/cli/cli.h"
+#include "ops/cli/commands/cli.h"
 
 namespace holdfast::cli {
 namespace {
@@ -75,7 +75,7 @@ class VocabularyCheck {
 
   void CheckValue(const CLI::Option& option, const std::string& where) {
     const auto placeholder = PlaceholderOf(option.get_name());
-    if (!placeholder) return Require(false, where + " is not in ops/cli/vocabulary.cc");
+    if (!placeholder) return Require(false, where + " is not in ops/cli/core/vocabulary.cc");
     const std::string type = option.get_type_name();
     // The number of --port is parsed later, as part of an address.
     const bool is_number = option.get_name() == "--port" || type.starts_with("UINT") ||
@@ -136,7 +136,7 @@ TEST(VocabularyTest, IrregularWordsAreFound) {
               command.add_subcommand("delete");
             }),
             "version belongs to no task\n"
-            "version --max-rows is not in ops/cli/vocabulary.cc\n"
+            "version --max-rows is not in ops/cli/core/vocabulary.cc\n"
             "version --bits takes another kind of value\n"
             "version --force takes another kind of value\n"
             "version --to has two meanings\n"

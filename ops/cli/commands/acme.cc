@@ -8,9 +8,9 @@
 #include <memory>
 #include <thread>
 
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
 #include "proto/acme.grpc.pb.h"
 
 namespace holdfast::cli {

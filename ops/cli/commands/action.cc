@@ -4,9 +4,9 @@
 #include <CLI/CLI.hpp>
 
 #include "base/text.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
 #include "proto/pauses.grpc.pb.h"
 
 namespace holdfast::cli {

@@ -9,10 +9,10 @@
 #include <sstream>
 #include "base/text.h"
 #include "node/common/audit_text.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
+#include "ops/cli/core/time_span.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
-#include "ops/cli/time_span.h"
 #include "proto/audit.grpc.pb.h"
 
 namespace holdfast::cli {

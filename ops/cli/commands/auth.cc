@@ -3,9 +3,9 @@
 #include <memory>
 
 #include "base/text.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
 #include "proto/users.grpc.pb.h"
 
 namespace holdfast::cli {

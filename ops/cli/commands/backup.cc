@@ -16,10 +16,10 @@
 #include "node/common/member_settings.h"
 #include "node/common/new_file.h"
 #include "ops/cli/apply/cluster_state.h"
-#include "ops/cli/backup_input.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
+#include "ops/cli/provision/backup_input.h"
 #include "proto/backup.grpc.pb.h"
 #include "proto/record.pb.h"
 

@@ -4,10 +4,10 @@
 
 #include "base/text.h"
 #include "node/common/new_file.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/contexts.h"
-#include "ops/cli/session.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/certificates.h"
 #include "proto/maintenance.grpc.pb.h"

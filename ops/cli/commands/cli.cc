@@ -1,4 +1,4 @@
-#include "ops/cli/cli.h"
+#include "ops/cli/commands/cli.h"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -11,14 +11,14 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/common/version.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/help_format.h"
-#include "ops/cli/kept.h"
-#include "ops/cli/mailing.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/commands/kept.h"
+#include "ops/cli/commands/mailing.h"
+#include "ops/cli/core/help_format.h"
+#include "ops/cli/core/session.h"
+#include "ops/cli/core/suggestions.h"
+#include "ops/cli/core/vocabulary.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
-#include "ops/cli/suggestions.h"
-#include "ops/cli/vocabulary.h"
 
 namespace holdfast::cli {
 namespace {

@@ -1,4 +1,4 @@
-// ops/cli/cli.h
+// ops/cli/commands/cli.h
 // The admin command line, `holdfast`: nouns with verbs, each a call of the admin service
 // (but for `cert`, which works on files alone). main.cc hands it the process' arguments and
 // streams; tests hand it their own.
@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "ops/cli/streams.h"
+#include "ops/cli/core/streams.h"
 
 namespace CLI {
 class App;

@@ -1,7 +1,7 @@
 // `holdfast cluster renew-certificates`: signs each node's certificate again. The key stays, so
 // only one file changes, and an interruption cannot leave a mismatched pair. It uses ssh,
 // because a node may not write its own configuration, and because that works after the expiry too.
-#include "ops/cli/renew_certificates.h"
+#include "ops/cli/commands/cluster_renew_certificates.h"
 
 #include <fmt/ranges.h>
 
@@ -10,14 +10,14 @@
 #include <memory>
 
 #include "base/text.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/member_files.h"
-#include "ops/cli/members.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/commands/ssh_options.h"
+#include "ops/cli/core/members.h"
 #include "ops/cli/output/table_print.h"
+#include "ops/cli/provision/member_files.h"
 #include "ops/cli/remote/remote_node.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/node_program.h"
-#include "ops/cli/ssh_options.h"
 
 namespace holdfast::cli {
 namespace {

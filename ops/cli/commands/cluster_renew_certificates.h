@@ -1,4 +1,4 @@
-// ops/cli/renew_certificates.h
+// ops/cli/commands/cluster_renew_certificates.h
 // What `holdfast apply` shares with `cluster renew-certificates`.
 // Threads: the command's own.
 // Errors:  false means that the session has printed one.
@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "ops/cli/core/session.h"
 #include "ops/cli/remote/ssh_host.h"
-#include "ops/cli/session.h"
 #include "ops/cli/setup/node_program.h"
 
 namespace holdfast::cli {

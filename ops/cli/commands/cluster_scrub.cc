@@ -7,8 +7,8 @@
 #include <thread>
 
 #include "base/text.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/members.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/members.h"
 #include "ops/cli/output/table_print.h"
 #include "proto/maintenance.grpc.pb.h"
 

@@ -1,4 +1,4 @@
-// ops/cli/commands.h
+// ops/cli/commands/commands.h
 // The command groups of `holdfast`, and the steps that one group offers to others.
 // Threads: one.
 #pragma once
@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 
 namespace holdfast::cli {
 

@@ -1,5 +1,5 @@
 // `holdfast console`: a login link for the web console.
-#include "ops/cli/console.h"
+#include "ops/cli/commands/console.h"
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_replace.h>
@@ -9,7 +9,7 @@
 
 #include "base/shell_word.h"
 #include "base/text.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
 #include "proto/accounts.grpc.pb.h"
 
 namespace holdfast::cli {

@@ -1,11 +1,11 @@
-// ops/cli/console.h
+// ops/cli/commands/console.h
 // What `holdfast admin` shares with `holdfast console`.
 // Threads: one.
 #pragma once
 
 #include <string>
 
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 #include "proto/accounts.pb.h"
 
 namespace holdfast::cli {

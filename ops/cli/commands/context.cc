@@ -10,16 +10,16 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "node/common/new_file.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/commands/ssh_options.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
+#include "ops/cli/provision/ssh_steps.h"
 #include "ops/cli/remote/contexts.h"
 #include "ops/cli/remote/remote_node.h"
-#include "ops/cli/session.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/certificates.h"
 #include "ops/cli/setup/node_program.h"
-#include "ops/cli/ssh_options.h"
-#include "ops/cli/ssh_steps.h"
 
 namespace holdfast::cli {
 namespace {

@@ -7,12 +7,12 @@
 #include <utility>
 
 #include "base/text.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/pages.h"
+#include "ops/cli/core/session.h"
+#include "ops/cli/core/time_span.h"
 #include "ops/cli/formats/key_table.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/pages.h"
-#include "ops/cli/session.h"
-#include "ops/cli/time_span.h"
 #include "proto/dkim.grpc.pb.h"
 
 namespace holdfast::cli {

@@ -2,9 +2,9 @@
 #include <CLI/CLI.hpp>
 #include <memory>
 
-#include "ops/cli/commands.h"
-#include "ops/cli/diagnosis.h"
-#include "ops/cli/session.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/diagnosis.h"
+#include "ops/cli/core/session.h"
 
 namespace holdfast::cli {
 

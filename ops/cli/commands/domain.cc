@@ -3,10 +3,10 @@
 #include <memory>
 
 #include "base/text.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/diagnosis.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/diagnosis.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
 #include "proto/domains.grpc.pb.h"
 
 namespace holdfast::cli {

@@ -12,11 +12,11 @@
 #include "base/text.h"
 #include "node/common/new_file.h"
 #include "node/config/config_reader.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/remote/contexts.h"
 #include "ops/cli/remote/enrollment.h"
-#include "ops/cli/session.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/enroll_plan.h"
 

@@ -8,11 +8,11 @@
 #include <thread>
 
 #include "base/text.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
+#include "ops/cli/core/time_span.h"
 #include "ops/cli/output/event_print.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
-#include "ops/cli/time_span.h"
 #include "proto/history.grpc.pb.h"
 
 namespace holdfast::cli {

@@ -4,10 +4,10 @@
 #include <string>
 
 #include "base/text.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/explain_reply.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/commands/explain_reply.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
 #include "proto/explain.grpc.pb.h"
 
 namespace holdfast::cli {

@@ -1,4 +1,4 @@
-#include "ops/cli/explain_reply.h"
+#include "ops/cli/commands/explain_reply.h"
 
 #include <string>
 #include <string_view>

@@ -1,4 +1,4 @@
-// ops/cli/explain_reply.h
+// ops/cli/commands/explain_reply.h
 // `holdfast explain --reply`: how a node classifies a remote server's reply.
 // Threads: the main thread.
 #pragma once
@@ -6,7 +6,7 @@
 #include <CLI/CLI.hpp>
 #include <memory>
 
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 #include "proto/explain.pb.h"
 
 namespace holdfast::cli {

@@ -1,13 +1,13 @@
 // `holdfast export`: prints a cluster as one file.
-#include "ops/cli/export.h"
+#include "ops/cli/commands/export.h"
 
 #include <CLI/CLI.hpp>
 #include <string>
 
 #include "base/text.h"
 #include "ops/cli/apply/cluster_file.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/members.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/members.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/output/where_text.h"
 #include "proto/accounts.grpc.pb.h"

@@ -1,11 +1,11 @@
-// ops/cli/export.h
+// ops/cli/commands/export.h
 // Reads the state that `holdfast export` prints, and that `holdfast apply` compares with its file.
 // Threads: the command's own.
 // Errors:  false means that the session has printed one.
 #pragma once
 
 #include "ops/cli/apply/cluster_state.h"
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 
 namespace holdfast::cli {
 

@@ -7,10 +7,10 @@
 #include "base/text.h"
 #include "node/lists/domain_list.h"
 #include "node/lists/list_loss.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/list_input.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/commands/list_input.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
 
 namespace holdfast::cli {
 namespace {

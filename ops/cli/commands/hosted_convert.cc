@@ -5,8 +5,8 @@
 #include <set>
 
 #include "base/text.h"
+#include "ops/cli/commands/list_input.h"
 #include "ops/cli/formats/relay_conversion.h"
-#include "ops/cli/list_input.h"
 #include "ops/cli/output/table_print.h"
 
 namespace holdfast::cli {

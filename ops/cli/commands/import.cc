@@ -12,10 +12,10 @@
 
 #include "base/text.h"
 #include "node/common/new_file.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/postfix/postfix_import.h"
-#include "ops/cli/session.h"
 #include "proto/postfix_import.pb.h"
 
 namespace holdfast::cli {

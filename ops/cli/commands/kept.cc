@@ -1,5 +1,5 @@
 // `holdfast kept ...`: copies of delivered mail, and dead letters.
-#include "ops/cli/kept.h"
+#include "ops/cli/commands/kept.h"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "base/text.h"
-#include "ops/cli/confirmation.h"
+#include "ops/cli/core/confirmation.h"
+#include "ops/cli/core/time_span.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/time_span.h"
 
 namespace holdfast::cli {
 namespace {

@@ -1,4 +1,4 @@
-// ops/cli/kept.h
+// ops/cli/commands/kept.h
 // The commands for kept copies: `redeliver`, `kept` and `queue export`.
 // Threads: one.
 #pragma once
@@ -8,7 +8,7 @@
 #include <memory>
 #include <thread>
 
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 #include "proto/kept.grpc.pb.h"
 
 namespace holdfast::cli {

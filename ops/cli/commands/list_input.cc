@@ -1,5 +1,5 @@
-#include "ops/cli/list_input.h"
-#include "ops/cli/pages.h"
+#include "ops/cli/commands/list_input.h"
+#include "ops/cli/core/pages.h"
 
 #include <fmt/ranges.h>
 

@@ -1,4 +1,4 @@
-// ops/cli/list_input.h
+// ops/cli/commands/list_input.h
 // What `holdfast hosted` and `holdfast recipients` share: reading a large file, and reporting its
 // problems by line.
 // Threads: one. Errors: printed through Session::Fail().
@@ -14,7 +14,7 @@
 
 #include "base/text.h"
 #include "node/lists/list_text.h"
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 #include "proto/hosted.grpc.pb.h"
 
 namespace holdfast::cli {

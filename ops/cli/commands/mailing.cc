@@ -1,5 +1,5 @@
 // `holdfast mailing ...`: all subcommands but `send`.
-#include "ops/cli/mailing.h"
+#include "ops/cli/commands/mailing.h"
 
 #include <absl/time/clock.h>
 
@@ -14,11 +14,11 @@
 #include "node/config/sender_key.h"
 #include "node/lists/csv_rows.h"
 #include "node/lists/mailing_list.h"
-#include "ops/cli/confirmation.h"
-#include "ops/cli/list_input.h"
+#include "ops/cli/commands/list_input.h"
+#include "ops/cli/core/confirmation.h"
+#include "ops/cli/core/pages.h"
 #include "ops/cli/output/mailing_print.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/pages.h"
 
 namespace holdfast::cli {
 namespace {

@@ -1,9 +1,9 @@
-// ops/cli/mailing.h
+// ops/cli/commands/mailing.h
 // What the subcommands of `holdfast mailing` share.
 // Threads: one. Errors: printed through Session::Fail().
 #pragma once
 
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 #include "proto/mailing.grpc.pb.h"
 
 namespace holdfast::cli {

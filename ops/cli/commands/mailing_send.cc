@@ -17,12 +17,12 @@
 #include "base/utf8.h"
 #include "node/lists/list_text.h"
 #include "node/lists/mailing_recipients.h"
-#include "ops/cli/confirmation.h"
-#include "ops/cli/list_input.h"
-#include "ops/cli/mailing.h"
+#include "ops/cli/commands/list_input.h"
+#include "ops/cli/commands/mailing.h"
+#include "ops/cli/core/confirmation.h"
+#include "ops/cli/core/time_span.h"
 #include "ops/cli/output/mailing_print.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/time_span.h"
 
 namespace holdfast::cli {
 namespace {

@@ -4,11 +4,11 @@
 #include <memory>
 #include <type_traits>
 
-#include "ops/cli/commands.h"
-#include "ops/cli/confirmation.h"
-#include "ops/cli/members.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/confirmation.h"
+#include "ops/cli/core/members.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
 #include "proto/maintenance.grpc.pb.h"
 
 namespace holdfast::cli {

@@ -5,9 +5,9 @@
 #include <sstream>
 #include <thread>
 
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/overview_print.h"
-#include "ops/cli/session.h"
 #include "proto/overview.grpc.pb.h"
 
 namespace holdfast::cli {

@@ -16,13 +16,13 @@
 #include "node/common/new_file.h"
 #include "node/config/config_reader.h"
 #include "ops/cli/apply/member_plan.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/confirmation.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/confirmation.h"
+#include "ops/cli/core/policy_changes.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/formats/config_settings.h"
 #include "ops/cli/formats/size_units.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/policy_changes.h"
-#include "ops/cli/session.h"
 #include "ops/cli/setup/run_program.h"
 
 namespace holdfast::cli {

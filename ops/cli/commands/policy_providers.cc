@@ -2,8 +2,8 @@
 #include <CLI/CLI.hpp>
 #include <string>
 
-#include "ops/cli/commands.h"
-#include "ops/cli/session.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/setup/provider_limits.h"
 
 namespace holdfast::cli {

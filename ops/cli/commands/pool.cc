@@ -7,9 +7,9 @@
 #include <string>
 
 #include "base/text.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
 #include "proto/pools.grpc.pb.h"
 
 namespace holdfast::cli {

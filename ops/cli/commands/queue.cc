@@ -7,13 +7,13 @@
 #include <map>
 
 #include "base/text.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/confirmation.h"
-#include "ops/cli/kept.h"
-#include "ops/cli/mailing.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/commands/kept.h"
+#include "ops/cli/commands/mailing.h"
+#include "ops/cli/core/confirmation.h"
+#include "ops/cli/core/session.h"
+#include "ops/cli/core/time_span.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
-#include "ops/cli/time_span.h"
 
 namespace holdfast::cli {
 namespace {

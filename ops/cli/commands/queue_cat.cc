@@ -8,11 +8,11 @@
 #include "base/characters.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/confirmation.h"
-#include "ops/cli/kept.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/commands/kept.h"
+#include "ops/cli/core/confirmation.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
 #include "proto/looks.grpc.pb.h"
 
 namespace holdfast::cli {

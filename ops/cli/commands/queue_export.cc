@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "base/text.h"
-#include "ops/cli/kept.h"
+#include "ops/cli/commands/kept.h"
 #include "ops/cli/output/table_print.h"
 
 namespace holdfast::cli {

@@ -16,7 +16,7 @@
 #include "base/text.h"
 #include "base/utf16.h"
 #include "base/utf8.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
 #include "ops/cli/output/table_print.h"
 #include "proto/looks.grpc.pb.h"
 #include "proto/mailing.grpc.pb.h"

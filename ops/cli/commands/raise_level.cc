@@ -4,9 +4,9 @@
 #include <string>
 
 #include "base/text.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/confirmation.h"
-#include "ops/cli/session.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/confirmation.h"
+#include "ops/cli/core/session.h"
 
 namespace holdfast::cli {
 

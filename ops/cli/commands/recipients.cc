@@ -10,10 +10,10 @@
 #include "node/lists/alias_map.h"
 #include "node/lists/list_loss.h"
 #include "node/lists/recipient_list.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/list_input.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/commands/list_input.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
 
 namespace holdfast::cli {
 namespace {

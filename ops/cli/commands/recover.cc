@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "base/text.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/session.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 
 namespace holdfast::cli {
 namespace {

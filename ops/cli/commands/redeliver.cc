@@ -8,7 +8,7 @@
 
 #include "base/shell_word.h"
 #include "base/text.h"
-#include "ops/cli/kept.h"
+#include "ops/cli/commands/kept.h"
 #include "ops/cli/output/table_print.h"
 
 namespace holdfast::cli {

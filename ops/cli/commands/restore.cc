@@ -4,10 +4,10 @@
 #include <string>
 
 #include "base/text.h"
-#include "ops/cli/backup_input.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
+#include "ops/cli/provision/backup_input.h"
 
 namespace holdfast::cli {
 namespace {

@@ -12,9 +12,9 @@
 #include "base/text.h"
 #include "node/common/new_file.h"
 #include "ops/cli/apply/entry_checks.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
 #include "ops/cli/setup/secrets_key.h"
 #include "proto/secrets.grpc.pb.h"
 

@@ -1,4 +1,4 @@
-#include "ops/cli/ssh_options.h"
+#include "ops/cli/commands/ssh_options.h"
 
 namespace holdfast::cli {
 

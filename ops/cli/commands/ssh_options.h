@@ -1,4 +1,4 @@
-// ops/cli/ssh_options.h
+// ops/cli/commands/ssh_options.h
 // The options of the commands that reach the nodes' machines over ssh.
 // Threads: one.
 #pragma once

@@ -13,12 +13,12 @@
 #include "base/utf8.h"
 #include "node/lists/csv_rows.h"
 #include "node/lists/mailing_list.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/list_input.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/commands/list_input.h"
+#include "ops/cli/core/pages.h"
+#include "ops/cli/core/session.h"
+#include "ops/cli/core/time_span.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/pages.h"
-#include "ops/cli/session.h"
-#include "ops/cli/time_span.h"
 #include "proto/suppression.grpc.pb.h"
 
 namespace holdfast::cli {

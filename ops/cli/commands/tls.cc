@@ -9,9 +9,9 @@
 
 #include "base/text.h"
 #include "base/utf8.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
 #include "proto/tls.grpc.pb.h"
 
 namespace holdfast::cli {

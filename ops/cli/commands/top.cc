@@ -4,10 +4,10 @@
 #include <future>
 #include <memory>
 
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/output/overview_print.h"
 #include "ops/cli/output/top_view.h"
-#include "ops/cli/session.h"
 #include "ops/cli/terminal/screen.h"
 #include "proto/overview.grpc.pb.h"
 

@@ -11,12 +11,12 @@
 #include <vector>
 
 #include "base/text.h"
-#include "ops/cli/commands.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/session.h"
+#include "ops/cli/core/time_span.h"
 #include "ops/cli/formats/complaint.h"
 #include "ops/cli/output/event_print.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
-#include "ops/cli/time_span.h"
 #include "proto/history.grpc.pb.h"
 #include "proto/suppression.grpc.pb.h"
 

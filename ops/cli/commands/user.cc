@@ -13,11 +13,11 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "ops/cli/commands.h"
-#include "ops/cli/confirmation.h"
+#include "ops/cli/commands/commands.h"
+#include "ops/cli/core/confirmation.h"
+#include "ops/cli/core/session.h"
+#include "ops/cli/core/time_span.h"
 #include "ops/cli/output/table_print.h"
-#include "ops/cli/session.h"
-#include "ops/cli/time_span.h"
 #include "proto/users.grpc.pb.h"
 
 namespace holdfast::cli {

@@ -1,4 +1,4 @@
-#include "ops/cli/confirmation.h"
+#include "ops/cli/core/confirmation.h"
 
 #include <absl/strings/ascii.h>
 

@@ -1,4 +1,4 @@
-// ops/cli/confirmation.h
+// ops/cli/core/confirmation.h
 // Questions before changes that cannot be undone. They are asked only on a terminal.
 // Threads: one.
 #pragma once
@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 
 namespace holdfast::cli {
 

@@ -1,4 +1,4 @@
-#include "ops/cli/diagnosis.h"
+#include "ops/cli/core/diagnosis.h"
 
 #include <algorithm>
 #include <map>

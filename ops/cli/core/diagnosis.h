@@ -1,11 +1,11 @@
-// ops/cli/diagnosis.h
+// ops/cli/core/diagnosis.h
 // Runs the checks of `holdfast doctor` and prints their findings, also for other commands.
 // Threads: the command's own.
 #pragma once
 
 #include <string_view>
 
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 #include "proto/doctor.pb.h"
 
 namespace holdfast::cli {

@@ -1,4 +1,4 @@
-#include "ops/cli/help_format.h"
+#include "ops/cli/core/help_format.h"
 
 #include <absl/strings/str_replace.h>
 #include <fmt/ranges.h>
@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "ops/cli/vocabulary.h"
+#include "ops/cli/core/vocabulary.h"
 
 namespace holdfast::cli {
 namespace {

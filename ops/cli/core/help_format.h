@@ -1,4 +1,4 @@
-// ops/cli/help_format.h
+// ops/cli/core/help_format.h
 // The layout of --help: an option has a placeholder or its choices, and its constraints follow the
 // description in brackets. ops/package/command_tree.py parses this for the manual and completion.
 // Threads: any.

@@ -1,4 +1,4 @@
-#include "ops/cli/members.h"
+#include "ops/cli/core/members.h"
 
 #include <absl/strings/match.h>
 #include <fmt/ranges.h>

@@ -1,4 +1,4 @@
-// ops/cli/members.h
+// ops/cli/core/members.h
 // Reads the members of a cluster, and finds one by its name.
 // Threads: the command's own.
 // Errors:  false means that the session has printed one.
@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 #include "proto/members.pb.h"
 
 namespace holdfast::cli {

@@ -1,9 +1,9 @@
-// ops/cli/pages.h
+// ops/cli/core/pages.h
 // Calls a method that answers in pages, until its last page.
 // Threads: that of the session.
 #pragma once
 
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 
 namespace holdfast::cli {
 

@@ -1,4 +1,4 @@
-#include "ops/cli/policy_changes.h"
+#include "ops/cli/core/policy_changes.h"
 
 #include <algorithm>
 #include <optional>

@@ -1,4 +1,4 @@
-// ops/cli/policy_changes.h
+// ops/cli/core/policy_changes.h
 // Prints the settings that a change of the policy adds or removes.
 // Threads: the command's own.
 #pragma once
@@ -6,8 +6,8 @@
 #include <ostream>
 #include <string_view>
 
+#include "ops/cli/core/session.h"
 #include "ops/cli/formats/config_settings.h"
-#include "ops/cli/session.h"
 
 namespace holdfast::cli {
 

@@ -1,12 +1,12 @@
 // Session::ReadSecret: reads a value without showing it on the screen or in the process list.
-#include "ops/cli/read_secret.h"
+#include "ops/cli/core/read_secret.h"
 
 #include <termios.h>
 #include <unistd.h>
 
 #include <iostream>
 
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 
 namespace holdfast::cli {
 namespace {

@@ -1,4 +1,4 @@
-// ops/cli/read_secret.h
+// ops/cli/core/read_secret.h
 // Cleans a secret that was read from a file or a pipe.
 // Threads: pure.
 #pragma once

@@ -1,4 +1,4 @@
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 
 #include <fmt/ranges.h>
 #include <google/protobuf/util/json_util.h>

@@ -1,4 +1,4 @@
-// ops/cli/session.h
+// ops/cli/core/session.h
 // Session is one run of the command line: the options that every verb shares, the connection, and
 // how answers and failures are shown. The files of the nouns use it; nobody else.
 // Threads: one. Errors: Call() prints what went wrong and remembers the exit code.
@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "base/status.h"
+#include "ops/cli/core/streams.h"
 #include "ops/cli/output/node_names.h"
-#include "ops/cli/streams.h"
 #include "proto/admin.grpc.pb.h"
 #include "proto/bundle.pb.h"
 

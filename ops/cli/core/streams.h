@@ -1,4 +1,4 @@
-// ops/cli/streams.h
+// ops/cli/core/streams.h
 // The standard streams and the exit codes of one run of `holdfast`.
 // Threads: values.
 #pragma once

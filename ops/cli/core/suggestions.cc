@@ -1,4 +1,4 @@
-#include "ops/cli/suggestions.h"
+#include "ops/cli/core/suggestions.h"
 
 #include <fmt/ranges.h>
 

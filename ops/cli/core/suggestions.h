@@ -1,4 +1,4 @@
-// ops/cli/suggestions.h
+// ops/cli/core/suggestions.h
 // Errors for commands and options that do not exist, with those that were probably meant.
 // Threads: one.
 #pragma once

@@ -1,4 +1,4 @@
-#include "ops/cli/time_span.h"
+#include "ops/cli/core/time_span.h"
 
 #include <absl/time/clock.h>
 #include <absl/time/time.h>

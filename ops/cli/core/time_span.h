@@ -1,4 +1,4 @@
-// ops/cli/time_span.h
+// ops/cli/core/time_span.h
 // Durations and times in option values: "7d", "1h30m" or "10s".
 // Threads: any; MomentOf() reads the clock.
 // Errors:  CLI::ValidationError names the option.

@@ -1,4 +1,4 @@
-#include "ops/cli/vocabulary.h"
+#include "ops/cli/core/vocabulary.h"
 
 #include <CLI/CLI.hpp>
 #include <string>

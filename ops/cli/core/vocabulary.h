@@ -1,4 +1,4 @@
-// ops/cli/vocabulary.h
+// ops/cli/core/vocabulary.h
 // The words of the command line. An option's first name has one meaning and one kind of value in
 // all commands; its further names are synonyms, or spellings of earlier releases. A new option
 // reuses a name from the table in vocabulary.cc, or adds one for a new meaning.

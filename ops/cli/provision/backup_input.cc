@@ -1,4 +1,4 @@
-#include "ops/cli/backup_input.h"
+#include "ops/cli/provision/backup_input.h"
 
 #include <cerrno>
 #include <cstring>

@@ -1,4 +1,4 @@
-// ops/cli/backup_input.h
+// ops/cli/provision/backup_input.h
 // Reads a backup file and sends it to a node, for `backup show`, `restore` and `setup --restore`.
 // Threads: the command's own.
 // Errors:  false means that the session has printed one.
@@ -9,7 +9,7 @@
 
 #include "base/status.h"
 #include "node/common/backup_file.h"
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 #include "proto/backup.pb.h"
 
 namespace holdfast::cli {

@@ -1,4 +1,4 @@
-#include "ops/cli/join_checks.h"
+#include "ops/cli/provision/join_checks.h"
 
 #include <algorithm>
 #include <cstdlib>
@@ -11,7 +11,7 @@
 #include "node/common/peer_reach.h"
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
-#include "ops/cli/diagnosis.h"
+#include "ops/cli/core/diagnosis.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/setup/bundle.h"
 #include "proto/members.grpc.pb.h"

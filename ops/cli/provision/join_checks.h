@@ -1,4 +1,4 @@
-// ops/cli/join_checks.h
+// ops/cli/provision/join_checks.h
 // What `cluster grow`, `cluster replace` and `setup --bundle` check before and after a node joins.
 // Threads: the command's own.
 // Errors:  false means that the session has printed one.
@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
+#include "ops/cli/core/session.h"
+#include "ops/cli/provision/setup_steps.h"
 #include "ops/cli/remote/ssh_host.h"
-#include "ops/cli/session.h"
 #include "ops/cli/setup/grow_plan.h"
-#include "ops/cli/setup_steps.h"
 
 namespace holdfast::cli {
 

@@ -1,4 +1,4 @@
-#include "ops/cli/local_restart.h"
+#include "ops/cli/provision/local_restart.h"
 
 #include <unistd.h>
 

@@ -1,4 +1,4 @@
-// ops/cli/local_restart.h
+// ops/cli/provision/local_restart.h
 // Restarts the node on this machine through systemd, if the cluster can tolerate it, for
 // `holdfast node restart` and for commands that change a node file.
 // Threads: the command's own.
@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string>
 
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 
 namespace holdfast::cli {
 

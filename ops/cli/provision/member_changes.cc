@@ -1,4 +1,4 @@
-#include "ops/cli/member_changes.h"
+#include "ops/cli/provision/member_changes.h"
 
 #include <fmt/ranges.h>
 

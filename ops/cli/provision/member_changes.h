@@ -1,4 +1,4 @@
-// ops/cli/member_changes.h
+// ops/cli/provision/member_changes.h
 // Carries out a MemberPlan for `holdfast apply` and `setup`. It needs to reach only one node,
 // because the others follow the cluster's records.
 // Threads: the command's own; the functions block.
@@ -7,8 +7,8 @@
 #include <string>
 
 #include "ops/cli/apply/member_plan.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/remote/restart_lease.h"
-#include "ops/cli/session.h"
 
 namespace holdfast::cli {
 

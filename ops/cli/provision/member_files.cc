@@ -1,4 +1,4 @@
-#include "ops/cli/member_files.h"
+#include "ops/cli/provision/member_files.h"
 
 #include <algorithm>
 #include <cstdio>
@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "node/common/new_file.h"
 #include "node/config/saved_settings.h"
-#include "ops/cli/local_restart.h"
+#include "ops/cli/provision/local_restart.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/bundle.h"
 #include "ops/cli/setup/node_program.h"

@@ -1,4 +1,4 @@
-// ops/cli/member_files.h
+// ops/cli/provision/member_files.h
 // Writes the files that make a node a cluster member, for `cluster grow` and `cluster replace`.
 // Threads: the command's own.
 // Errors:  false means that the session has printed one.
@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "ops/cli/core/session.h"
 #include "ops/cli/remote/contexts.h"
-#include "ops/cli/session.h"
 #include "ops/cli/setup/certificates.h"
 #include "ops/cli/setup/grow_plan.h"
 

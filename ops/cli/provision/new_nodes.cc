@@ -1,11 +1,11 @@
-#include "ops/cli/new_nodes.h"
+#include "ops/cli/provision/new_nodes.h"
 
 #include <algorithm>
 
 #include "base/text.h"
 #include "node/common/member_settings.h"
 #include "ops/cli/apply/cluster_state.h"
-#include "ops/cli/members.h"
+#include "ops/cli/core/members.h"
 #include "raft/transport/peer_address.h"
 
 namespace holdfast::cli {

@@ -1,4 +1,4 @@
-// ops/cli/new_nodes.h
+// ops/cli/provision/new_nodes.h
 // Completes the nodes that `cluster grow` and `cluster replace` are given: their ids, and what they
 // inherit. A node that an earlier run has announced gets the same id again.
 // Threads: pure.

@@ -1,4 +1,4 @@
-#include "ops/cli/setup_files.h"
+#include "ops/cli/provision/setup_files.h"
 
 #include <absl/strings/match.h>
 #include <absl/strings/str_split.h>

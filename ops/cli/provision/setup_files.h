@@ -1,4 +1,4 @@
-// ops/cli/setup_files.h
+// ops/cli/provision/setup_files.h
 // The files that `holdfast setup` generates: the node file, the first policy, the first services
 // and the secrets key. Everything is planned and checked before Write() changes any of them.
 // Threads: one. Lifetime: the arguments of the constructor outlive it.
@@ -11,9 +11,9 @@
 #include <string_view>
 
 #include "ops/cli/formats/config_settings.h"
-#include "ops/cli/setup_restore.h"
-#include "ops/cli/setup_services.h"
-#include "ops/cli/setup_steps.h"
+#include "ops/cli/provision/setup_restore.h"
+#include "ops/cli/provision/setup_services.h"
+#include "ops/cli/provision/setup_steps.h"
 #include "proto/members.pb.h"
 
 namespace holdfast::cli {

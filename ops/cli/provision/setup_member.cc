@@ -1,4 +1,4 @@
-#include "ops/cli/setup_member.h"
+#include "ops/cli/provision/setup_member.h"
 
 #include <fmt/ranges.h>
 
@@ -8,10 +8,10 @@
 #include "base/text.h"
 #include "base/written_text.h"
 #include "node/common/member_settings.h"
-#include "ops/cli/member_changes.h"
-#include "ops/cli/members.h"
-#include "ops/cli/pages.h"
-#include "ops/cli/policy_changes.h"
+#include "ops/cli/core/members.h"
+#include "ops/cli/core/pages.h"
+#include "ops/cli/core/policy_changes.h"
+#include "ops/cli/provision/member_changes.h"
 #include "ops/cli/setup/grow_plan.h"
 #include "ops/cli/setup/member_options.h"
 #include "proto/hosted.grpc.pb.h"

@@ -1,4 +1,4 @@
-// ops/cli/setup_member.h
+// ops/cli/provision/setup_member.h
 // `holdfast setup` on a running node: it compares the options with what is in effect, and changes
 // the policy, the primary of hosted domains, and this member's services and name.
 // Threads: one. Lifetime: `steps` outlives it.
@@ -9,9 +9,9 @@
 #include <string>
 
 #include "ops/cli/apply/member_plan.h"
+#include "ops/cli/provision/setup_services.h"
+#include "ops/cli/provision/setup_steps.h"
 #include "ops/cli/remote/restart_lease.h"
-#include "ops/cli/setup_services.h"
-#include "ops/cli/setup_steps.h"
 
 namespace holdfast::cli {
 

@@ -1,11 +1,11 @@
-#include "ops/cli/setup_restore.h"
+#include "ops/cli/provision/setup_restore.h"
 
 #include <algorithm>
 #include <utility>
 #include <vector>
 
-#include "ops/cli/backup_input.h"
 #include "ops/cli/output/table_print.h"
+#include "ops/cli/provision/backup_input.h"
 #include "ops/cli/setup/secrets_key.h"
 
 namespace holdfast::cli {

@@ -1,4 +1,4 @@
-// ops/cli/setup_restore.h
+// ops/cli/provision/setup_restore.h
 // The part of `holdfast setup --restore` that is about the backup and its key.
 // Threads: one. Errors: printed through Session::Fail(); the functions then return false.
 #pragma once
@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "ops/cli/setup_steps.h"
+#include "ops/cli/provision/setup_steps.h"
 #include "proto/backup.pb.h"
 
 namespace holdfast::cli {

@@ -1,4 +1,4 @@
-#include "ops/cli/setup_services.h"
+#include "ops/cli/provision/setup_services.h"
 
 #include <absl/time/time.h>
 #include <fmt/ranges.h>
@@ -10,8 +10,8 @@
 #include "base/text.h"
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
-#include "ops/cli/member_files.h"
 #include "ops/cli/output/table_print.h"
+#include "ops/cli/provision/member_files.h"
 #include "ops/cli/setup/certificates.h"
 #include "ops/cli/setup/grow_plan.h"
 #include "proto/acme.grpc.pb.h"

@@ -1,4 +1,4 @@
-// ops/cli/setup_services.h
+// ops/cli/provision/setup_services.h
 // Carries out the service options of `holdfast setup` (setup/service_plan.h). Each step starts from
 // the present state of the node and the cluster, so an interrupted run can be repeated.
 // Threads: one. Lifetime: `steps` outlives it.
@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "ops/cli/provision/setup_steps.h"
 #include "ops/cli/setup/service_plan.h"
-#include "ops/cli/setup_steps.h"
 #include "proto/backup.pb.h"
 #include "proto/tls.pb.h"
 

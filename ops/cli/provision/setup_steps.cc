@@ -1,4 +1,4 @@
-#include "ops/cli/setup_steps.h"
+#include "ops/cli/provision/setup_steps.h"
 
 #include <absl/strings/str_split.h>
 #include <arpa/inet.h>

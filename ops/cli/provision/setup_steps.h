@@ -1,4 +1,4 @@
-// ops/cli/setup_steps.h
+// ops/cli/provision/setup_steps.h
 // The steps of `holdfast setup` after the files are written. Each step reports its result: at once
 // as a line of text, or at the end in one JSON document.
 // Threads: one. Errors: false, or Session::Fail().
@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "ops/cli/session.h"
+#include "ops/cli/core/session.h"
 #include "ops/cli/setup/setup_plan.h"
 #include "proto/bundle.pb.h"
 

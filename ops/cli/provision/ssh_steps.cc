@@ -1,4 +1,4 @@
-#include "ops/cli/ssh_steps.h"
+#include "ops/cli/provision/ssh_steps.h"
 
 #include <algorithm>
 #include <chrono>
@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "node/common/cluster_health.h"
 #include "node/common/new_file.h"
-#include "ops/cli/join_checks.h"
+#include "ops/cli/provision/join_checks.h"
 #include "ops/cli/setup/authority_files.h"
 #include "ops/cli/setup/bundle.h"
 

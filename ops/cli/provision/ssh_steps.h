@@ -1,4 +1,4 @@
-// ops/cli/ssh_steps.h
+// ops/cli/provision/ssh_steps.h
 // The steps that commands carry out on the nodes' machines over ssh. Each can be repeated after an
 // interruption.
 // Threads: the command's own.
@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "ops/cli/core/session.h"
 #include "ops/cli/remote/ssh_host.h"
-#include "ops/cli/session.h"
 #include "ops/cli/setup/grow_plan.h"
 
 namespace holdfast::cli {

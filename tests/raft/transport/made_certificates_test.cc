@@ -8,7 +8,7 @@
 #include <iterator>
 #include <sstream>
 
-#include "ops/cli/cli.h"
+#include "ops/cli/commands/cli.h"
 #include "tests/raft/transport/recording_peer.h"
 
 namespace holdfast::raft {
