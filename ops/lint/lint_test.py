@@ -64,6 +64,12 @@ def rooms_stand_on_those_before_them() -> None:
             ("node/common/x.cc", "node/http/monitor/dashboard.h", 1),
             ("node/common/x.cc", "node/http/monitor/dashboard/x.h", 1),
             ("node/admin/overview/x.cc", "node/node.h", 1),
+            ("ops/cli/commands/x.cc", "ops/cli/provision/x.h", 0),
+            ("ops/cli/main.cc", "ops/cli/commands/x.h", 0),
+            ("ops/sendmail/x.cc", "ops/cli/setup/x.h", 0),  # Only ops/cli has an order in ops.
+            ("ops/cli/provision/x.cc", "ops/cli/commands/x.h", 1),
+            ("ops/cli/output/x.cc", "ops/cli/core/x.h", 1),
+            ("ops/cli/unlisted/x.cc", "base/x.h", 1),
             ("node/inbound/unlisted/x.cc", "base/x.h", 1),
             ("node/inbound/x.cc", "base/x.h", 1)):
         found: list[str] = []

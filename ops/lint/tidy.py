@@ -4,6 +4,7 @@ Prints `file:line: what is wrong` and ends with a count; exit 1 when anything wa
 """
 
 import pathlib
+import posixpath
 import re
 import subprocess
 import sys
@@ -75,17 +76,20 @@ def check_includes(path, lines, layers, report):
 
 
 def check_order(path, lines, order, report):
-    """A directory of `order` includes, of its own module, only itself and the directories before it."""
+    """A directory of `order` includes, of its own tree (node or ops/cli), only itself and the directories before it."""
     directory = path.rpartition("/")[0]
-    module = path.partition("/")[0]
-    if directory == module or not any(name.startswith(f"{module}/") for name in order):
+    of_module = [name for name in order if name.partition("/")[0] == path.partition("/")[0]]
+    if not of_module:
+        return
+    tree = posixpath.commonpath(of_module)
+    if not directory.startswith(f"{tree}/"):
         return
     if directory not in order:
         report(path, 1, f"{directory} is in no `order` line of ops/lint/layers.txt")
         return
     allowed = order[:order.index(directory) + 1]
     for number, line in enumerate(lines, 1):
-        include = re.match(rf'#include "({module}/[^"]+)"', line)
+        include = re.match(rf'#include "({tree}/[^"]+)"', line)
         if include and include[1].rpartition("/")[0] not in allowed:
             report(path, number, f"{directory} may not include {include[1]}, which is above it (ops/lint/layers.txt)")
 
