@@ -144,6 +144,7 @@ nav:
       - node/http/console: source/node/http/console/README.md
       - node/admin: source/node/admin/README.md
       - ops: source/ops/README.md
+      - ops/cli: source/ops/cli/README.md
       - tests: source/tests/README.md
       - tests/raft/core: source/tests/raft/core/README.md
       - tests/sim: source/tests/sim/README.md
