@@ -13,6 +13,7 @@
 #include "ops/cli/remote/remote_node.h"
 #include "ops/cli/remote/rolling_restart.h"
 #include "ops/cli/setup/certificates.h"
+#include "ops/cli/setup/grow_plan.h"
 #include "ops/cli/setup/node_program.h"
 #include "ops/cli/setup/run_program.h"
 
