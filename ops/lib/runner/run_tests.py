@@ -333,6 +333,8 @@ def main() -> int:
         targets = test_tiers.select(all_targets, options.names, last)
     except LookupError as error:
         return refuse(str(error))
+    if options.up_to and (late := [target for target in targets if target.tier > last]):
+        return refuse(f"a name selects no test up to the tier {last}; {late[0].name} has the tier {late[0].tier}")
     if options.list:
         print_list(targets, with_soak_parts=not options.names and last == Tier.SOAK)
         return 0
