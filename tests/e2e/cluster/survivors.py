@@ -62,9 +62,8 @@ def main():
                                in_doubt_wait="2s") as world:
         # Nodes are ready before every group has held its first election, which takes as long as any other.
         cases.wait_until(lambda: all(world.cluster.all_led(node) for node in world.cluster.nodes), 60, "first leaders")
-        # Each leads something, whatever else has gone home by now.
-        for number in (1, 2, 3):
-            world.cluster.transfer(number, number)
+        # A group that is being handed over to the dying node would have to wait for an election too.
+        world.cluster.wait_home()
         counter.run("the others take mail at once", the_others_take_mail, world)
     return counter.finish()
 
