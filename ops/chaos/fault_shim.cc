@@ -2,6 +2,7 @@
 // Preloaded into holdfastd by `ops/dev chaos`: a wall clock that jumps and a disk that is slow, as
 // a file says that the test maps and writes. Two int64, as the machine has them: what to add to the
 // wall clock in nanoseconds, and how long each sync of a file takes longer, in microseconds.
+// So does each unlinkat().
 // Two more are optional: an inode and an offset. A pread() that covers that byte fails with EIO.
 // A fifth is a SyncMode. Recorded syncs tell the test which bytes a power loss would discard.
 // Then follow a set of Operation bits, an errno and a path. Those operations fail with that error
@@ -262,6 +263,13 @@ int fsync(int file) {
 int fdatasync(int file) {
   Find();
   return SyncWith(next_fdatasync, file);
+}
+
+// std::filesystem::remove_all() calls it.
+int unlinkat(int directory, const char* path, int flags) noexcept {
+  static const auto next = Next<int (*)(int, const char*, int)>("unlinkat");
+  DelaySync();
+  return next(directory, path, flags);
 }
 
 int open(const char* path, int flags, ...) {

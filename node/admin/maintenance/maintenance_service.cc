@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/mutex.h"
 #include "base/utf8.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/audit_note.h"
@@ -436,6 +437,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
       if (!warning.empty()) response->set_warning(warning);
       if (dry_run) return absl::OkStatus();
       HOLDFAST_RETURN_IF_ERROR(Audit(call, ": " + (warning.empty() ? name : warning)));
+      const MutexLock lock(KeptStoresMutex());
       HOLDFAST_RETURN_IF_ERROR(DeleteStore(path));
       if (KeptStores(parts_.settings.data_dir).empty())
         parts_.health.Report({Problem::kOldStore, "", ""});

@@ -123,6 +123,11 @@ absl::Status DeleteStore(const std::string& path) {
   return MakeStatus(absl::StatusCode::kUnavailable, "cannot delete {}: {}", path, error.message());
 }
 
+Mutex& KeptStoresMutex() {
+  static Mutex mutex;
+  return mutex;
+}
+
 absl::StatusOr<std::string> KeepStore(const std::string& path) {
   std::string kept = UnusedStorePath(std::string(path).insert(path.rfind('/') + 1, "kept-"));
   std::error_code error;

@@ -14,6 +14,7 @@
 #include <string>
 
 #include <vector>
+#include "base/mutex.h"
 #include "base/status.h"
 #include "proto/peer_call.pb.h"
 
@@ -42,6 +43,9 @@ std::vector<std::string> OldStores(const std::string& data_dir);
 std::vector<std::string> KeptStores(const std::string& data_dir);
 // The caller needs a proof (store_proof.h) or an operator's command.
 absl::Status DeleteStore(const std::string& path);
+// Held while kept stores are examined or exported, and while one is deleted. A store that is partly
+// deleted looks as if its export were missing.
+Mutex& KeptStoresMutex();
 // Turns an old store into a kept one, and returns its new path.
 absl::StatusOr<std::string> KeepStore(const std::string& path);
 // The same for all, because after a loss of quorum they may have the only copy of a message.

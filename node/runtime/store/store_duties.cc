@@ -190,6 +190,7 @@ void StoreDuties::SettleOldStores() {
       Log(LogLevel::kWarn, "old_store_kept", {{"directory", *kept}, {"reason", comparison->doubt}});
     }
   }
+  const MutexLock lock(KeptStoresMutex());
   // The problem names one store at a time, and first those with mail.
   Problem problem{Problem::kOldStore, "", ""};
   const std::vector<std::string> kept = KeptStores(parts_.settings.data_dir);

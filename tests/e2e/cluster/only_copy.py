@@ -3,6 +3,7 @@
 With `--release 0.5.0`, the programs of that release also form clusters.
 """
 
+import concurrent.futures
 import contextlib
 import os
 import pty
@@ -12,6 +13,7 @@ import subprocess
 import sys
 
 import cases
+import chaos_world
 import cluster as cluster_module
 import damage_world
 import harness
@@ -180,9 +182,26 @@ def expect_deletion_is_questioned(owner, other):
         expect("warning" in script.stderr and words in script.stderr and not copy.exists(), f"{script}")
 
 
+def delete_slowly(node, faults):
+    """As on_terminal(). The node looks at its kept stores every two seconds, and must not export this one again."""
+    for number in range(150):
+        (node.data / f"kept-before-rebuild-1/unconfirmed/padding-{number}").touch()
+    faults.slow_syncs(0.04)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        deletion = pool.submit(on_terminal, node, "y\n", "node", "delete-store", "kept-before-rebuild-1", "--reason",
+                               "test")
+        while not concurrent.futures.wait([deletion], timeout=0.5).done:
+            for concern in statements.of_kind(node, "old_store"):
+                expect("export has failed" not in concern["text"], concern["text"])
+    return deletion.result()
+
+
 def mail_that_restored_nodes_lack_is_kept_and_imported():
     with prepared(("node/holdfastd_level5",) * 3) as (_, world):
         first, second, third = world.nodes
+        faults = chaos_world.Faults(first.directory / "faults")
+        first.options.environment |= {"LD_PRELOAD": harness.find_binary("ops/chaos/fault_shim.so"),
+                                      "HOLDFAST_FAULTS": str(faults.path)}
         start_with_mail(world, 6)
         kill_all(world.nodes)
         for node in (second, third):
@@ -213,7 +232,7 @@ def mail_that_restored_nodes_lack_is_kept_and_imported():
             expect(refused.returncode != 0 and "it has kept-before-rebuild-1" in refused.stderr, f"{refused}")
         wait_until(lambda: "node delete-store" in statements.wait_for(second, "old_store")["command"], SECONDS,
                    "the problem advises the deletion")
-        code, output = on_terminal(first, "y\n", "node", "delete-store", "kept-before-rebuild-1", "--reason", "test")
+        code, output = delete_slowly(first, faults)
         expect(code == 0 and "(damaged messages: 1)" in output, f"{code}: {output}")
         statements.wait_gone(second, "old_store")
         expect_equal(list(first.data.glob("*before-rebuild-*")), [], "old stores")
