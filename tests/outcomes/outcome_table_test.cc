@@ -231,7 +231,8 @@ void ExpectRecorded(const std::string& file, const std::string& table) {
   recorded << std::ifstream(path).rdbuf();
   for (std::string want, got; std::getline(found, got);) {
     std::getline(recorded, want);
-    ASSERT_EQ(got, want);
+    ASSERT_EQ(got, want) << "This is the first changed line of " << path
+                         << ". `bazel run //tests/outcomes:outbound_test` rewrites it.";
   }
   EXPECT_EQ(table.size(), recorded.str().size());
 }

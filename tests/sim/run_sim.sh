@@ -6,12 +6,13 @@ set -uo pipefail
 binary=$1
 seeds=$2
 shift 2
+only=${HOLDFAST_ONLY:-}
 ran=0
 failed=0
 for floor_and_count in "$@"; do
   floor=${floor_and_count%:*}
   count=${floor_and_count#*:}
-  [[ $floor == *"${HOLDFAST_ONLY:-}"* ]] || { echo "other $floor"; continue; }
+  [[ $floor == *"${only,,}"* ]] || { echo "other $floor"; continue; }
   known=0
   if [ "$seeds" != none ]; then
     for seed in $(awk -v floor="$floor" '$1 == floor { print $2 }' "$seeds"); do
@@ -23,7 +24,7 @@ for floor_and_count in "$@"; do
   ran=$((ran + known + count))
   echo "$floor: $known known seeds, and 1 to $count"
 done
-[[ -z ${HOLDFAST_ONLY:-} || $ran -gt 0 ]] || exit 0
+[[ -z $only || $ran -gt 0 ]] || exit 0
 if [ "$failed" = 0 ] && [ "$ran" -gt 0 ]; then
   echo "1 passed, 0 failed"
 else

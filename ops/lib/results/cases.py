@@ -129,6 +129,9 @@ class Cases:
             # The runner fails if no other test has such a case either, and suggests these names.
             print(*(f"other {name}" for name in self._unselected), "0 passed, 0 failed", sep="\n", flush=True)
             return 0
+        if self._is_selected_by_hand and not (self.passed or self.failed):
+            print("every selected case was skipped", file=sys.stderr)
+            return 2
         if self.failed and self._unselected:
             print("note: --only has left out other cases. A case that needs earlier ones belongs in Cases.story().")
         print(f"{self.passed} passed, {self.failed} failed", flush=True)

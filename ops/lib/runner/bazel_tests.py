@@ -44,8 +44,10 @@ def _target(rule: ElementTree.Element) -> Target:
 
 def list_targets() -> list[Target]:
     """All tests but the fuzzers, which need a build of their own. Raises LookupError for one without a tier."""
-    query = subprocess.run([BAZEL, "query", "--noshow_progress", "--output=xml", "tests(//...)"], cwd=ROOT, check=True,
+    query = subprocess.run([BAZEL, "query", "--noshow_progress", "--output=xml", "tests(//...)"], cwd=ROOT, check=False,
                            stdout=subprocess.PIPE, text=True)
+    if query.returncode != 0:
+        raise LookupError("Bazel cannot list the tests; its error is above")
     targets = map(_target, ElementTree.fromstring(query.stdout).iter("rule"))
     return [target for target in targets if not target.has("fuzz")]
 

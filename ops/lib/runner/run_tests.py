@@ -31,6 +31,7 @@ from case_selection import Tier
 from test_results import Result, count_target
 from test_tiers import Step, Target
 
+MODULES = ("base", "node", "ops", "queue", "raft", "smtp", "tests")
 EXPENSIVE_SHOWN = 20
 PROCESS_TEST_CPU_SECONDS_MAX = 60
 # From an empty cache on two cores.
@@ -159,6 +160,8 @@ class Run:
         if failures := [result for result in self._tests + self._steps if result.failed]:
             lines += ["== failures", *(line for one in failures for line in (one.line(), *one.failure_lines()))]
         passed, failed = sum(step.passed for step in self._steps), sum(step.failed for step in self._steps)
+        if not passed and not failed:
+            lines.append("error: every selected case was skipped")
         self.say("\n".join([*lines, f"Left out: {left_out}", f"{passed} passed, {failed} failed"]))
         return 1 if failed or not passed else 0
 
@@ -190,7 +193,7 @@ def run_ahead(run: Run, years: int) -> str:
         os.chmod(folder, 0o755)
         os.environ["HOLDFAST_CLOCK_SHIM"] = shutil.copy(ROOT / "build/bin/ops/chaos/fault_shim.so", folder)
         os.environ["HOLDFAST_SECONDS_AHEAD"] = str(years * 366 * 24 * 3600)
-        run_steps(run, test_tiers.NAMED[:2])
+        run_steps(run, test_tiers.NAMED[:-1])
     return "the other tests, and the sanitizers."
 
 
@@ -320,6 +323,12 @@ def last_tier(options: argparse.Namespace) -> Tier:
     return {"extended": Tier.CI, "all": Tier.ALL}.get(options.mode, Tier.QUICK)
 
 
+def cpp_files() -> list[str]:
+    """Also those that are not committed yet."""
+    return [os.path.relpath(os.path.join(folder, name), ROOT) for module in MODULES
+            for folder, _, names in os.walk(ROOT / module) for name in names if name.endswith((".cc", ".h"))]
+
+
 def refuse(message: str) -> int:
     print(f"ops/dev test: {message}", file=sys.stderr)
     return 2
@@ -330,6 +339,7 @@ def main() -> int:
     last = last_tier(options)
     try:
         all_targets = bazel_tests.list_targets()
+        options.names = test_tiers.with_full_paths(options.names, cpp_files() if options.names else [])
         targets = test_tiers.select(all_targets, options.names, last)
     except LookupError as error:
         return refuse(str(error))

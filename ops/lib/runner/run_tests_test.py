@@ -55,8 +55,8 @@ def cpu_time_is_read():
 
 def every_target_runs_at_most_once_in_each_build():
     tags = ("e2e", "heavy", "noasan", "sanitized", "tsan")
-    for tier, *chosen in itertools.product(Tier, *[(False, True)] * len(tags)):
-        target = Target("//a:x", tier, frozenset(itertools.compress(tags, chosen)))
+    for tier, compiled, *chosen in itertools.product(Tier, *[(False, True)] * (len(tags) + 1)):
+        target = Target("//a:x", tier, frozenset(itertools.compress(tags, chosen)), compiled)
         for steps in (test_tiers.ALL, test_tiers.NAMED):
             builds = [step.config for step in steps if step.takes(target)]
             expect(builds and len(builds) == len(set(builds)), f"{target} runs in {builds}")
@@ -146,6 +146,20 @@ def an_unknown_case_gets_suggestions():
     expect_equal((result.passed, result.failed, len(result.unselected)), (0, 0, 4), "for the runner")
 
 
+def a_selection_of_skipped_cases_is_no_success():
+    expect_equal(run_script(lambda counter: counter.skip("corpus", "no data"), "corpus")[0], 2, "the exit code")
+
+
+def a_cpp_file_must_exist():
+    files = ["smtp/dns/dane_test.cc", "smtp/dns/old_dane_test.cc"]
+    expect_equal(test_tiers.with_full_paths(["bulk", "dane_test.cc"], files), ["bulk", files[0]], "names")
+    try:
+        test_tiers.with_full_paths(["smtp/dns/dana_test.cc"], files)
+    except LookupError as error:
+        return expect(files[0] in str(error), str(error))
+    raise cases.CaseFailed("a file that does not exist was accepted")
+
+
 def a_story_runs_up_to_the_selected_case():
     def script(counter, broken=""):
         with counter.story():
@@ -170,4 +184,4 @@ if __name__ == "__main__":
         names_select_whole_components, a_tier_includes_the_earlier_ones, an_unknown_name_gets_suggestions,
         the_list_has_each_tier, a_case_runs_from_its_tier_on, only_selects_in_any_tier,
         an_unknown_case_gets_suggestions, a_story_runs_up_to_the_selected_case,
-        a_selected_case_runs_the_cases_within_it)]))
+        a_selected_case_runs_the_cases_within_it, a_selection_of_skipped_cases_is_no_success, a_cpp_file_must_exist)]))

@@ -71,10 +71,11 @@ EXTENDED = (
     Step("threaded code, TSan", "tsan", 2, lambda one: one.has("tsan")),
 )
 ALL = (*QUICK, *EXTENDED)
-# For tests that were asked for by name, whatever their tier.
+# For tests that were asked for by name, whatever their tier. Unit tests are first, because they name a fault best.
 NAMED = (
-    Step("tests", "opt", 6, lambda one: not one.heavy and not one.has("sanitized")),
-    Step("heavy tests", "opt", 2, lambda one: one.heavy and not one.has("sanitized")),
+    Step("C++ tests", "opt", 2, lambda one: one.compiled),
+    Step("scripts", "opt", 6, lambda one: not (one.compiled or one.heavy or one.has("sanitized"))),
+    Step("heavy scripts", "opt", 2, lambda one: one.heavy and not (one.compiled or one.has("sanitized"))),
     Step("holdfastd, ASan and UBSan", "asan", 2, lambda one: one.has("sanitized")),
 )
 
@@ -87,6 +88,20 @@ def tiers_named_in(source: str) -> frozenset[Tier]:
 def _as_path(text: str) -> str:
     """//tests/e2e/bulk:webhooks_test and tests/e2e/bulk/webhooks.py both become /tests/e2e/bulk/webhooks/."""
     return "/" + re.sub(r"(_test)?(\.py|\.cc|\.h)?$", "", text.replace(":", "/").strip("./")) + "/"
+
+
+def with_full_paths(names: list[str], files: list[str]) -> list[str]:
+    """Replaces each name of a C++ file by the paths of `files` that end with it. Raises LookupError if none does."""
+    full = []
+    for name in names:
+        if not name.endswith((".cc", ".h")):
+            full.append(name)
+        elif paths := [path for path in files if f"/{path}".endswith("/" + name.lstrip("./"))]:
+            full += paths
+        else:
+            beside = [path for path in files if path.startswith(name.rpartition("/")[0])]
+            raise LookupError(case_selection.no_match("file", name, beside))
+    return full
 
 
 def _meant_by(name: str, targets: list[Target]) -> list[Target]:
@@ -103,7 +118,7 @@ def _meant_by(name: str, targets: list[Target]) -> list[Target]:
         directories = {part for one in names for part in one.split("/")[:-1]}
         moved = [one for one in names if one.rpartition("/")[2] == last]
         raise LookupError(case_selection.no_match("test", name, moved or [*sorted(directories), *names])
-                          + "\n`ops/dev test --list` shows all tests.")
+                          + "\n`ops/dev test --list` shows all tests. A new script needs a rule in BUILD.bazel.")
     return meant
 
 

@@ -325,7 +325,7 @@ def main():
     counter = cases.from_arguments(__doc__)
     expect(not (why := postfix_module.available()), f"this test needs Postfix: {why}")
     netns.require()
-    with contextlib.ExitStack() as stack, counter.story():
+    with contextlib.ExitStack() as stack:
         world = start(stack)
         counter.run("the guide sends from the pool", the_guide_sends_from_the_pool, world)
         world.hold_leaders()

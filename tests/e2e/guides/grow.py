@@ -281,13 +281,13 @@ def follow_the_page(counter: cases.Cases) -> None:
             if not all(counter.run(name, step) for name, step in steps):
                 print(f"--- {place.said()[-6000:]}", flush=True)
                 return
+            for number, promise in enumerate(page.promises):
+                counter.run(f"{promise.client} to {promise.recipient}", guide_site.keep_promise, place, promise, number)
+            counter.run("the first node may fail", growth.the_first_one_may_fail)
+            counter.run("the failed node is replaced from a bundle", growth.the_failed_node_is_replaced)
         finally:
             if growth.load:
                 growth.load.stop()
-        for number, promise in enumerate(page.promises):
-            counter.run(f"{promise.client} to {promise.recipient}", guide_site.keep_promise, place, promise, number)
-        counter.run("the first node may fail", growth.the_first_one_may_fail)
-        counter.run("the failed node is replaced from a bundle", growth.the_failed_node_is_replaced)
 
 
 def main() -> int:

@@ -301,11 +301,10 @@ def main() -> int:
     counter = cases.Cases(options.only)
     with tempfile.TemporaryDirectory(prefix="holdfast-") as folder, contextlib.ExitStack() as stack:
         site = Site(stack, pathlib.Path(folder), options.system, options.package)
-        roles = [*COMMANDS_MAX, "One node", "Self-repair", "Behind NAT"]
-        for role in [role for role in roles if counter.only.partition(":")[0].lower() in role.lower()] or roles:
-            with counter.story():
-                if not run_job(counter, site, role, options.out) and options.keep:
-                    break
+        # --only selects whole jobs, whose cases all begin with the role.
+        for role in (*COMMANDS_MAX, "One node", "Self-repair", "Behind NAT"):
+            if counter.selects(role) and not run_job(counter, site, role, options.out) and options.keep:
+                break
         print(f"The transcripts are in {options.out}", flush=True)
         if options.keep:
             for name, machine in site.machines.items():

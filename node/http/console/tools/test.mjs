@@ -24,5 +24,6 @@ const { status, stdout } = spawnSync(process.execPath, flags, {
 });
 // The last line is what `ops/dev test` counts.
 const [, passed = 0, failed = 1] = /^# pass (\d+)\n# fail (\d+)$/m.exec(stdout) ?? [];
-console.log(`${stdout}${passed} passed, ${failed} failed`);
+if (only) console.log(stdout.replace(/^ok \d+ - (.*) # SKIP.*$/gm, "other $1"));
+console.log(`${only ? "" : stdout}${passed} passed, ${failed} failed`);
 process.exit(status ?? 1);
