@@ -44,8 +44,9 @@ DefaultCluster::~DefaultCluster() {
   smtp::TimerClock::Simulate(nullptr);
 }
 
-void DefaultCluster::MakeNodes(const std::string& first_policy, uint32_t level) {
-  raft::GroupHostOptions host = SlowHostOptions();
+void DefaultCluster::MakeNodes(const std::string& first_policy, uint32_t level,
+                               const std::optional<raft::GroupHostOptions>& host_options) {
+  raft::GroupHostOptions host = host_options.value_or(SlowHostOptions());
   cluster_.queue_groups = kGroups;
   cluster_.timing.tick = host.tick;
   cluster_.timing.election_min = host.tick * host.election_ticks;

@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -32,7 +33,9 @@ class DefaultCluster {
   DefaultCluster(uint64_t seed, bool trace);
   virtual ~DefaultCluster();
 
-  void MakeNodes(const std::string& first_policy, uint32_t level);
+  // Without `host_options`, the nodes tick once a second.
+  void MakeNodes(const std::string& first_policy, uint32_t level,
+                 const std::optional<raft::GroupHostOptions>& host_options = std::nullopt);
   // Starts the nodes, raises the level, applies `policy`, repeats `prepare` on the first node until
   // it returns true, and waits until the leaders are spread.
   void Form(const std::string& policy, const std::function<bool(MailNode&)>& prepare);

@@ -56,6 +56,7 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
   NodeId node() const { return client_.node; }
   size_t destination() const { return destination_; }
   bool is_probe() const { return is_probe_; }
+  uint64_t number = 0;
   bool is_pooled = false;
   bool at_second_host = false;
   bool has_quit = false;
@@ -64,6 +65,10 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
 
  private:
   const RemoteTemper& temper() const { return remotes_.tempers_[destination_]; }
+
+  absl::Duration OneWay() {
+    return temper().round_trip ? *temper().round_trip / 2 : remotes_.UpTo(temper().delay_max);
+  }
 
   // At the node's end.
   void OnWrite(std::string_view bytes) {
@@ -74,7 +79,7 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
     if ((bytes == ".\r\n" || with_content) && !is_pooled) {
       remotes_.checker_.OnDot(client_.node, client_.boot_id, sender_, told_recipients_);
     }
-    arrives_ = std::max(arrives_, remotes_.loop_.now() + remotes_.UpTo(temper().delay_max));
+    arrives_ = std::max(arrives_, remotes_.loop_.now() + OneWay());
     remotes_.loop_.At(arrives_, [self = shared_from_this(), text = std::string(bytes)] {
       self->OnArrival(text);
     });
@@ -156,7 +161,7 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
                      std::string_view content = "") {
     if (remotes_.script_ == nullptr) return false;
     const std::string refusal = remotes_.script_->Refusal(
-        {stage, destination_, client_.node, sender_, recipients, content, at_second_host});
+        {stage, destination_, client_.node, sender_, recipients, content, at_second_host, number});
     if (refusal.empty()) return false;
     Say(refusal);
     if (remotes_.script_->HangsUp()) HangUp();
@@ -188,13 +193,14 @@ class MailRemotes::Talk : public std::enable_shared_from_this<MailRemotes::Talk>
       stalls_ = true;
       return;
     }
-    Say("250 2.0.0 taken", remotes_.dots_take_);
+    Say("250 2.0.0 taken", remotes_.dots_take_ + temper().dot);
   }
 
   void Say(const std::string& reply, absl::Duration more = absl::ZeroDuration()) {
-    absl::Duration takes = more + remotes_.UpTo(temper().delay_max);
+    absl::Duration takes = more + OneWay();
     if (remotes_.Chance(temper().tarpit)) takes += remotes_.UpTo(temper().tarpit_max);
-    speaks_ = std::max(speaks_, remotes_.loop_.now()) + takes;
+    const absl::Duration now = remotes_.loop_.now();
+    speaks_ = temper().round_trip ? std::max(speaks_, now + takes) : std::max(speaks_, now) + takes;
     remotes_.loop_.At(speaks_, [self = shared_from_this(), reply] {
       if (self->client_.alive()) {
         self->peer_.Feed(reply + "\r\n");
@@ -246,7 +252,8 @@ class MailRemotes::SimConnector final : public smtp::Connector {
                          remotes_.StateOf(destination) == ServerState::kDown;
     smtp::Timer timer(executor);
     const absl::Duration takes = mute ? std::min(options.timeout, remotes_.connect_timeout_)
-                                      : remotes_.UpTo(2 * temper.delay_max);
+                                 : temper.round_trip ? *temper.round_trip
+                                                     : remotes_.UpTo(2 * temper.delay_max);
     timer.expires_after(absl::ToChronoNanoseconds(takes));
     if (options.cancel != nullptr) *options.cancel = [&timer] { timer.cancel(); };
     auto [cancelled] = co_await timer.async_wait(asio::as_tuple(asio::use_awaitable));
@@ -268,7 +275,8 @@ class MailRemotes::SimConnector final : public smtp::Connector {
         continue;
       if (!std::exchange(old->is_replaced, true)) break;
     }
-    remotes_.talks_.emplace(++remotes_.connections_, talk);
+    talk->number = ++remotes_.connections_;
+    remotes_.talks_.emplace(talk->number, talk);
     if (remotes_.on_connect_) remotes_.on_connect_(remotes_.OpenAt(destination));
     co_return std::make_unique<smtp::Stream>(talk->Begin(executor), options.stream);
   }
@@ -358,6 +366,14 @@ uint64_t MailRemotes::OpenAt(size_t destination) const {
       std::count_if(talks_.begin(), talks_.end(), [destination](const auto& one) {
         return one.second->destination() == destination && !one.second->over() &&
                !one.second->is_probe() && !one.second->is_replaced;
+      }));
+}
+
+uint64_t MailRemotes::OlderSessions(const RemoteStep& step, bool of_source) const {
+  return static_cast<uint64_t>(
+      std::count_if(talks_.begin(), talks_.lower_bound(step.connection), [&](const auto& one) {
+        return one.second->destination() == step.server && !one.second->over() &&
+               (!of_source || one.second->node() == step.source);
       }));
 }
 

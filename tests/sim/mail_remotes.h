@@ -43,6 +43,9 @@ struct RemoteTemper {
   uint64_t unknown_name = 0;  // DNS does not answer.
   absl::Duration delay_max = absl::Milliseconds(30);
   absl::Duration tarpit_max = absl::Seconds(4);
+  // If set, it replaces the random delays, and pipelined replies share it.
+  std::optional<absl::Duration> round_trip = std::nullopt;
+  absl::Duration dot = {};  // More time for the reply to a final dot that it accepts.
 };
 
 // How one node fails to reach all remotes. Connections that are open already are not affected.
@@ -71,6 +74,7 @@ struct RemoteStep {
   std::vector<std::string> recipients;  // One at kRcpt, all at kDot, and otherwise none.
   std::string_view content;
   bool at_second_host = false;
+  uint64_t connection = 0;  // Later ones have higher numbers.
 };
 
 // Makes servers serve several domains, and decides their replies.
@@ -128,6 +132,8 @@ class MailRemotes {
   // probes (node/outbound/delivery/connect_probe.h) do not count, because limits do not apply to
   // them.
   void OnConnect(std::function<void(uint64_t open)> callback) { on_connect_ = std::move(callback); }
+  // The open sessions at the step's server that began before its own: of its node, or of all.
+  uint64_t OlderSessions(const RemoteStep& step, bool of_source) const;
   uint64_t connections() const { return connections_; }
   uint64_t taken() const { return taken_; }
 

@@ -1,0 +1,107 @@
+#include "tests/sim/situations/targets.h"
+
+#include <algorithm>
+
+#include "base/text.h"
+#include "tests/sim/situations/bound.h"
+
+namespace holdfast::raft_test {
+namespace {
+
+constexpr double kBoundFactor = 2;
+constexpr double kSlackSeconds = 10;
+constexpr double kRecoverySeconds = 120;
+constexpr double kShortLimitSecondsMax = 180;
+// Transactional mail whose bound is higher is a backlog, and has the target of one.
+constexpr double kPromptBoundMax = 3;
+constexpr double kRepliesPerMinuteMax = 1.5;
+
+FlowTarget TargetOf(const Situation& situation, const Flow& flow, const std::vector<double>& best) {
+  FlowTarget target{TimeOfFlow(flow, best)};
+  target.allowed = kBoundFactor * target.bound + kSlackSeconds;
+  for (const ReceiverLimit& limit : situation.limits) {
+    if (!limit.Covers(flow) || limit.until <= flow.start || limit.from > best.back()) continue;
+    target.is_limited = true;
+    if (limit.until - limit.from > kShortLimitSecondsMax || limit.until > best.back()) continue;
+    // The part of the bound after the limit's end may double too.
+    const double after = std::min(best.back() - limit.until, target.bound);
+    target.allowed = std::max(target.bound + (kBoundFactor - 1) * after + kRecoverySeconds,
+                              situation.limits.size() > 1 ? target.allowed : 0);
+  }
+  if (!target.is_limited && !flow.is_bulk && target.bound <= kPromptBoundMax) {
+    target.allowed = kSlackSeconds;
+  }
+  return target;
+}
+
+// Attempts that were under way at the first refusal could not have avoided theirs.
+double CountedReplies(const ReceiverSpeed& speed, const std::vector<double>& refusals) {
+  const double known = refusals.front() + speed.connect_seconds() + speed.message_seconds();
+  return static_cast<double>(refusals.end() - std::ranges::upper_bound(refusals, known));
+}
+
+double AllowedReplies(const Situation& situation, const ReceiverLimit& limit, double seconds) {
+  double messages = 0;
+  for (const Flow& flow : situation.flows) {
+    if (limit.Covers(flow)) messages += static_cast<double>(flow.messages);
+  }
+  return std::max(situation.replies_per_100_max * messages / 100,
+                  kRepliesPerMinuteMax * situation.nodes * std::ceil(seconds / 60));
+}
+
+}  // namespace
+
+std::vector<FlowTarget> TargetsOf(const Situation& situation) {
+  const Arrivals best = BestArrivals(situation);
+  std::vector<FlowTarget> targets;
+  targets.reserve(best.size());
+  for (const Flow& flow : situation.flows) {
+    targets.push_back(TargetOf(situation, flow, best[targets.size()]));
+  }
+  return targets;
+}
+
+double SecondsToRun(const Situation& situation, const std::vector<FlowTarget>& targets) {
+  constexpr double kOverrunSeconds = 600;
+  double seconds = 0;
+  for (size_t number = 0; number < targets.size(); ++number) {
+    const Flow& flow = situation.flows[number];
+    seconds = std::max(seconds, flow.SubmittedAt(flow.messages) + targets[number].allowed);
+  }
+  return seconds + kOverrunSeconds;
+}
+
+SituationVerdict Compare(const Situation& situation, const std::vector<FlowTarget>& targets,
+                         const SituationRun& run) {
+  SituationVerdict verdict;
+  for (size_t number = 0; number < targets.size(); ++number) {
+    const Flow& flow = situation.flows[number];
+    const FlowTarget& target = targets[number];
+    std::vector<double> arrivals = run.arrivals[number];
+    const bool is_cut_short = !std::isfinite(TimeOfFlow(flow, arrivals));
+    for (double& arrival : arrivals) arrival = std::min(arrival, run.seconds);
+    const double seconds = TimeOfFlow(flow, is_cut_short ? arrivals : run.arrivals[number]);
+    verdict.time_ratio = std::max(verdict.time_ratio, seconds / target.allowed);
+    verdict.text += format(
+        "  {:6} {} {} messages of sender {} to domain {}: {}{:.1f} s; bound {:.1f}, target "
+        "{:.0f}\n",
+        seconds > target.allowed ? "MISSED" : "ok", flow.messages,
+        format("{}{}", target.is_limited ? "limited " : "",
+               flow.is_bulk ? "bulk" : "transactional"),
+        flow.sender, flow.domain, is_cut_short ? "over " : "", seconds, target.bound,
+        target.allowed);
+  }
+  for (size_t number = 0; number < run.refusals.size(); ++number) {
+    const ReceiverLimit& limit = situation.limits[number];
+    const std::vector<double>& refusals = run.refusals[number];
+    if (refusals.empty() || limit.kind == ReceiverLimit::Kind::kGreylisting) continue;
+    const double replies = CountedReplies(situation.receivers[limit.receiver], refusals);
+    const double allowed = AllowedReplies(situation, limit, refusals.back() - refusals.front());
+    verdict.reply_ratio = std::max(verdict.reply_ratio, replies / allowed);
+    verdict.text += format("  {:6} {} throttling replies of limit {}; target {:.0f}\n",
+                           replies > allowed ? "MISSED" : "ok", replies, number + 1, allowed);
+  }
+  return verdict;
+}
+
+}  // namespace holdfast::raft_test
