@@ -158,7 +158,7 @@ class Sample:
 
     def _add_hosted_domains(self) -> None:
         primaries = {domain: self.servers.add_host(f"mail.{domain}") for domain in HOSTED}
-        primaries[HOSTED_DOWN] = f"[mail.{HOSTED_DOWN}]:{harness.free_port()}"
+        primaries[HOSTED_DOWN] = f"[mail.{HOSTED_DOWN}]:{harness.free_port(self.servers.address)}"
         self.servers.publish(f"mail.{HOSTED_DOWN}", dns_responder.A, self.servers.address)
         rows = "".join(f"{domain},{primary},partners,it@{SHOP}\n" for domain, primary in primaries.items())
         self._cli("hosted", "import", "-", "--reason", "backup MX for our partners",
