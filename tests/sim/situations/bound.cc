@@ -48,6 +48,7 @@ class BestSender {
   double ConnectionsAt(size_t receiver) const {
     double connections =
         Situation::kConnectionsMax * (situation_.has_smarthost ? 1.0 : situation_.nodes);
+    if (situation_.connections_max > 0) connections = situation_.connections_max;
     for (const ReceiverLimit& limit : situation_.limits) {
       if (limit.kind == ReceiverLimit::Kind::kConnections && limit.receiver == receiver &&
           limit.HoldsAt(now_)) {

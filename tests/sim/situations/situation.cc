@@ -135,6 +135,11 @@ Situation Situation::Draw(uint64_t seed) {
       situation.limits.push_back(DrawLimit(random, situation, flow));
     }
   }
+  // The first sender's other mail, which its limit may or may not cover.
+  if (random.OneIn(3)) {
+    situation.flows.push_back(DrawFlow(random, senders + 3, situation.receivers.size()));
+    situation.flows.back().sender = 0;
+  }
   return situation;
 }
 

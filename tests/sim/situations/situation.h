@@ -70,7 +70,7 @@ struct Situation {
 
   // With one to twenty senders, and limits that may be a thousand times below the ceiling.
   static Situation Draw(uint64_t seed);
-  // Fixed ones: a throttled sender beside others, limits that end, a smarthost, and no limit.
+  // Fixed ones: throttled senders and domains beside others, limits that end, a smarthost, and no limit.
   static std::vector<Situation> Named();
   std::string Describe() const;
 
@@ -81,6 +81,7 @@ struct Situation {
   std::vector<ReceiverSpeed> receivers = {{}};
   std::vector<Flow> flows = {};
   std::vector<ReceiverLimit> limits = {};
+  uint32_t connections_max = 0;    // In the policy, for the cluster. 0: the default.
   double replies_per_100_max = 3;  // Throttling replies.
 };
 

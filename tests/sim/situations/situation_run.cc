@@ -32,6 +32,9 @@ class SituationSim final : DefaultCluster, RemoteScript {
     if (situation_.has_smarthost) {
       policy += R"(routes { destination: "*" next_hop: "[198.51.100.1]" })";
     }
+    if (situation_.connections_max > 0) {
+      policy += format("limits {{ connections_per_destination_max: {} }}", situation_.connections_max);
+    }
     Form(policy, [this](MailNode&) {
       return All([](MailNode& one) { return one.policy_version() >= 2; });
     });
@@ -69,10 +72,13 @@ class SituationSim final : DefaultCluster, RemoteScript {
     const auto envelope = MakeEnvelope(token, {format("box{}@d{}.test", token, flow.domain)},
                                        Inside(node).clock().Now());
     envelope->trusted = true;
-    envelope->reverse_path_key = format("sender{}.test", flow.sender);
+    // Bulk mail has one return domain, so only the From field tells its senders apart.
+    smtp::FinalFacts facts;
+    if (flow.is_bulk) facts.from_address = format("news@sender{}.test", flow.sender);
+    envelope->reverse_path_key = flow.is_bulk ? "returns.test" : format("sender{}.test", flow.sender);
     envelope->reverse_path = format("s{}@{}", token, envelope->reverse_path_key);
     if (flow.is_bulk) envelope->stream = "bulk";
-    SubmitTo(node, envelope, {}, /*must_accept=*/true);
+    SubmitTo(node, envelope, std::move(facts), /*must_accept=*/true);
   }
 
   void Observe() override {}
@@ -89,7 +95,7 @@ class SituationSim final : DefaultCluster, RemoteScript {
           Allows(number, step, token)) {
         continue;
       }
-      run_.refusals[number].push_back(now());
+      run_.refusals[number][step.source.value()].push_back(now());
       if (prints_) {
         std::cout << format("{:7.2f} s, {} arrived: node {} with <{}> gets {}\n", now(), arrived_,
                             step.source.value(), step.sender, limit.reply);

@@ -4,6 +4,8 @@
 // Threads: one simulation at a time.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -14,7 +16,8 @@ namespace holdfast::raft_test {
 
 struct SituationRun {
   Arrivals arrivals = {};
-  std::vector<std::vector<double>> refusals = {};  // For each limit, their times.
+  // For each limit, their times by the number of the refused node.
+  std::vector<std::map<uint64_t, std::vector<double>>> refusals = {};
   double seconds = 0;                              // Until the last arrival, or the time limit.
   std::string error = {};                          // A violated guarantee, such as a bounce.
 };

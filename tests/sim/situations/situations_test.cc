@@ -51,9 +51,9 @@ TEST(SituationVerdictTest, TheBestSenderMeetsTheTargetsAndALateOneDoesNot) {
 
 TEST(SituationVerdictTest, RefusalsCountOnceTheFirstCouldBeKnown) {
   const Situation situation = NamedSituation("quota");
-  SituationRun run{.arrivals = BestArrivals(situation), .refusals = {std::vector(60, 5.0)}};
+  SituationRun run{.arrivals = BestArrivals(situation), .refusals = {{{1, std::vector(60, 5.0)}}}};
   EXPECT_EQ(Compare(situation, TargetsOf(situation), run).reply_ratio, 0);
-  run.refusals[0].resize(120, 6.0);
+  run.refusals[0][1].resize(120, 6.0);
   EXPECT_GT(Compare(situation, TargetsOf(situation), run).reply_ratio, 1);
 }
 

@@ -34,19 +34,20 @@ FlowTarget TargetOf(const Situation& situation, const Flow& flow, const std::vec
   return target;
 }
 
-// Attempts that were under way at the first refusal could not have avoided theirs.
+// Attempts that were under way at an address's first refusal could not have avoided theirs.
 double CountedReplies(const ReceiverSpeed& speed, const std::vector<double>& refusals) {
   const double known = refusals.front() + speed.connect_seconds() + speed.message_seconds();
   return static_cast<double>(refusals.end() - std::ranges::upper_bound(refusals, known));
 }
 
-double AllowedReplies(const Situation& situation, const ReceiverLimit& limit, double seconds) {
+// `minutes`: the sum over the source addresses.
+double AllowedReplies(const Situation& situation, const ReceiverLimit& limit, double minutes) {
   double messages = 0;
   for (const Flow& flow : situation.flows) {
     if (limit.Covers(flow)) messages += static_cast<double>(flow.messages);
   }
   return std::max(situation.replies_per_100_max * messages / 100,
-                  kRepliesPerMinuteMax * situation.nodes * std::ceil(seconds / 60));
+                  kRepliesPerMinuteMax * minutes);
 }
 
 }  // namespace
@@ -93,10 +94,14 @@ SituationVerdict Compare(const Situation& situation, const std::vector<FlowTarge
   }
   for (size_t number = 0; number < run.refusals.size(); ++number) {
     const ReceiverLimit& limit = situation.limits[number];
-    const std::vector<double>& refusals = run.refusals[number];
-    if (refusals.empty() || limit.kind == ReceiverLimit::Kind::kGreylisting) continue;
-    const double replies = CountedReplies(situation.receivers[limit.receiver], refusals);
-    const double allowed = AllowedReplies(situation, limit, refusals.back() - refusals.front());
+    if (run.refusals[number].empty() || limit.kind == ReceiverLimit::Kind::kGreylisting) continue;
+    double replies = 0;
+    double minutes = 0;
+    for (const auto& [node, refusals] : run.refusals[number]) {
+      replies += CountedReplies(situation.receivers[limit.receiver], refusals);
+      minutes += std::floor((refusals.back() - refusals.front()) / 60) + 1;
+    }
+    const double allowed = AllowedReplies(situation, limit, minutes);
     verdict.reply_ratio = std::max(verdict.reply_ratio, replies / allowed);
     verdict.text += format("  {:6} {} throttling replies of limit {}; target {:.0f}\n",
                            replies > allowed ? "MISSED" : "ok", replies, number + 1, allowed);
