@@ -53,32 +53,38 @@ export const dialogs = {
   async "drain another node, which forbids a restart until it is undrained"({ user, cluster }) {
     const state = async () => (await nodesOf(cluster))[0].state;
     await allSeeDrained(cluster, []);
-    await user.open("cluster?node=1");
-    await user.click("Drain");
-    await user.sees("Drain relay1.fernway.example");
-    await user.sees("Fault tolerance stays at 1.");
-    await user.fill("Reason", "new disk");
-    await user.picture("drain");
-    await user.confirm();
-    assert.equal(await state(), "DRAINING");
-    assert.match(await cluster.cli("audit", "list"), /web:olivia.*node drain.*new disk/);
+    try {
+      await user.open("cluster?node=1");
+      await user.click("Drain");
+      await user.sees("Drain relay1.fernway.example");
+      await user.sees("Fault tolerance stays at 1.");
+      await user.fill("Reason", "new disk");
+      await user.picture("drain");
+      await user.confirm();
+      assert.equal(await state(), "DRAINING");
+      assert.match(await cluster.cli("audit", "list"), /web:olivia.*node drain.*new disk/);
 
-    await cluster.cli("node", "drain", "--node", "2");
-    await allSeeDrained(cluster, [1, 2]);
-    await user.open("cluster?node=3");
-    await user.click("Restart");
-    await user.sees("Node 1 (relay1.fernway.example) is drained.", user.scope);
-    assert.ok(await user.control("Restart").isDisabled());
-    await user.picture("restart refused");
-    await user.click("Cancel");
-    await user.click("Drain");
-    await user.sees("Drain it although mail stops");
-    await assert.rejects(cluster.cli("node", "drain", "--node", "3"), /mail would stop.*--force/);
-    await cluster.cli("node", "undrain", "--node", "2");
+      await cluster.cli("node", "drain", "--node", "2");
+      await allSeeDrained(cluster, [1, 2]);
+      await user.open("cluster?node=3");
+      await user.click("Restart");
+      await user.sees("Node 1 (relay1.fernway.example) is drained.", user.scope);
+      assert.ok(await user.control("Restart").isDisabled());
+      await user.picture("restart refused");
+      await user.click("Cancel");
+      await user.click("Drain");
+      await user.sees("Drain it although mail stops");
+      await assert.rejects(cluster.cli("node", "drain", "--node", "3"), /mail would stop.*--force/);
+      await cluster.cli("node", "undrain", "--node", "2");
 
-    await user.open("cluster?node=1");
-    await user.submit("Undrain");
-    assert.notEqual(await state(), "DRAINING");
+      await user.open("cluster?node=1");
+      await user.submit("Undrain");
+      assert.notEqual(await state(), "DRAINING");
+    } catch (error) {
+      // Later stories send their mail to node 1.
+      for (const id of ["1", "2"]) await cluster.cli("node", "undrain", "--node", id);
+      throw error;
+    }
   },
 
   async "restart the node that serves the console"({ user, cluster }) {
