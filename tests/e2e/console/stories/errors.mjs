@@ -115,6 +115,7 @@ export const dialogs = {
 
   async "follow the remedy of an error"({ user, page, cluster }) {
     await cluster.cli("dkim", "add", "taken.example", "--selector", "one");
+    await cluster.catchUp();
     await user.open("sending-domains");
     await user.click("Add domain");
     const error = await errorAt(user, "Selector", { Domain: "taken.example", Selector: "one" });

@@ -46,6 +46,7 @@ async function uploadRecipients(user, cluster) {
   await user.picture("upload recipients");
   await user.audit();
   await cluster.cli("recipients", "add", `late@${DOMAIN}`);
+  await cluster.catchUp();
   await user.click("Replace the list");
   assert.match(await shown(user, "Removes 3"), /late@/);
   await user.confirm();
