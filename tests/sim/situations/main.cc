@@ -1,4 +1,4 @@
-// `ops/dev bench situations`: see kUsage.
+// `ops/dev bench situations --simulated`: see kUsage.
 #include <absl/strings/numbers.h>
 
 #include <algorithm>
@@ -8,17 +8,19 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "tests/sim/situations/situation_json.h"
 #include "tests/sim/situations/targets.h"
 
 namespace holdfast::raft_test {
 namespace {
 
 constexpr char kUsage[] =
-    "usage: ops/dev bench situations [NAME | SEEDS [FIRST]]\n"
+    "usage: ops/dev bench situations --simulated [--json] [NAME | SEEDS [FIRST]]\n"
     "Compares simulated delivery with its targets: in the named situations, or in SEEDS drawn "
     "ones\n"
     "from seed FIRST (default 1). With one situation, each refusal is printed. The exit code is 1\n"
-    "if a target is missed. The names are:\n";
+    "if a target is missed. --json prints the situations and their targets instead. The names "
+    "are:\n";
 
 // Empty if the arguments are wrong.
 std::vector<Situation> Select(const std::vector<std::string>& arguments) {
@@ -69,7 +71,13 @@ int Report(const std::vector<Situation>& situations) {
 int main(int argc, char** argv) {
   using holdfast::raft_test::Situation;
   holdfast::SetLogLevel(holdfast::LogLevel::kError);
-  const std::vector<Situation> situations = holdfast::raft_test::Select({argv + 1, argv + argc});
+  std::vector<std::string> arguments(argv + 1, argv + argc);
+  const bool as_json = std::erase(arguments, "--json") > 0;
+  const std::vector<Situation> situations = holdfast::raft_test::Select(arguments);
+  if (!situations.empty() && as_json) {
+    std::cout << holdfast::raft_test::SituationsAsJson(situations) << '\n';
+    return 0;
+  }
   if (!situations.empty()) return holdfast::raft_test::Report(situations);
   std::cerr << holdfast::raft_test::kUsage;
   for (const Situation& situation : Situation::Named()) std::cerr << "  " << situation.name << '\n';
