@@ -68,6 +68,23 @@ def children(parent: int) -> list[int]:
     return found
 
 
+class MachineMeter:
+    """CPU use of the whole machine since this was created."""
+
+    def __init__(self) -> None:
+        self._before = self._ticks()
+
+    @staticmethod
+    def _ticks() -> tuple[int, int]:
+        """Idle, which includes waiting for disks, and all."""
+        ticks = [int(field) for field in pathlib.Path("/proc/stat").read_text().split()[1:9]]
+        return ticks[3] + ticks[4], sum(ticks)
+
+    def percent(self) -> float:
+        idle, total = (now - before for now, before in zip(self._ticks(), self._before))
+        return 100 * (total - idle) / max(total, 1)
+
+
 class Meter:
     def __init__(self, pids: Callable[[], Iterable[int]]) -> None:
         self._pids = pids

@@ -6,6 +6,7 @@ Times are in seconds. Limits count for each source address, over all names and a
 import bisect
 import dataclasses
 import itertools
+import math
 import random
 from collections.abc import Mapping, Sequence
 from typing import Literal
@@ -54,6 +55,8 @@ class Receiver:
     dns_delay: float = DNS_SECONDS
     silent_first_mx: bool = False
     silent_ipv6: bool = False
+    connection_round_trips: int = CONNECTION_ROUND_TRIPS
+    bytes_per_second: float = math.inf  # On each connection.
 
 
 Mail = Mapping[str, Receiver]  # One message for each address, in the order of submission.

@@ -39,7 +39,7 @@ class Nodes(cluster.Cluster):
     `programs`: the folder of another build."""
 
     def __init__(self, links: netns.Links, *, setup: bool = False, programs: pathlib.Path = pathlib.Path(),
-                 node_extra: str = "") -> None:
+                 node_extra: str = "", policy_extra: str = "") -> None:
         self._links, self._programs = links, programs
         self._client = harness.find_binary(str(programs / "ops/cli/holdfast"))
         self._temporary = tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp")
@@ -48,7 +48,7 @@ class Nodes(cluster.Cluster):
         self._holdfast("cert", "ca", "--out", "ca")
         tuning, policy = self._setup() if setup else ("", POLICY)
         super().__init__(SOURCES, harness.NodeOptions(defaults=True, node_extra=tuning + node_extra,
-                                                      policy_extra=policy))
+                                                      policy_extra=f"{policy}\n{policy_extra}"))
         self.targets = [(self.nodes[0].options.address, self.nodes[0].smtp_port)]
 
     def _holdfast(self, *arguments: str) -> None:
@@ -134,18 +134,24 @@ class Nodes(cluster.Cluster):
 
 
 class PostfixServers:
-    """They share no queue, so mail is submitted to all in turn."""
+    """They share no queue, so mail is submitted to all in turn. `extra`: more of main.cf."""
+
+    def __init__(self, extra: str = "") -> None:
+        self._settings = POSTFIX + extra
 
     def __enter__(self) -> Self:
         with contextlib.ExitStack() as stack:
-            self._servers = [stack.enter_context(postfix.Postfix(0, f"{POSTFIX}smtp_bind_address = {source}\n"))
-                             for source in POSTFIX_SOURCES]
+            self._servers = [stack.enter_context(postfix.Postfix(0, f"{self._settings}smtp_bind_address = {one}\n"))
+                             for one in POSTFIX_SOURCES]
             self._stack = stack.pop_all()
         self.targets = [("127.0.0.1", server.port) for server in self._servers]
         return self
 
     def __exit__(self, *_: object) -> None:
         self._stack.close()
+
+    def all_deferred(self) -> bool:
+        return all(server.queue_empty(("incoming", "active")) for server in self._servers)
 
     def pids(self) -> list[int]:
         return [pid for server in self._servers for pid in (server.master_pid(), *cpu.children(server.master_pid()))]

@@ -50,10 +50,10 @@ class _Allowance:
     """Of one source address at one receiver."""
 
     bucket: model.Bucket
-    sessions: set["_Session"] = dataclasses.field(default_factory=set)
+    sessions: set["Session"] = dataclasses.field(default_factory=set)
 
 
-class _Session:
+class Session:
     """Turns commands into replies, and applies the limits."""
 
     def __init__(self, servers: "Servers", receiver: Receiver, source: str) -> None:
@@ -65,6 +65,7 @@ class _Session:
         self._sent = 0
         self._in_mail = False
         self._recipients: list[str] = []
+        self.sender = self.recipient = ""  # Of the last MAIL and RCPT commands.
 
     def _admit(self) -> bool:
         sessions, limit = self._allowance.sessions, self.receiver.connections
@@ -104,15 +105,18 @@ class _Session:
         return OK
 
     def command(self, line: str) -> str:
+        address = line.partition("<")[2].partition(">")[0]
         match line[:4].upper():
             case "EHLO":
                 return EXTENSIONS
             case "MAIL" if not self._in_mail:
+                self.sender = address
                 refusal = self.refusal("MAIL")
                 self._in_mail = not refusal
                 return refusal or OK
             case "RCPT" if self._in_mail:
-                return self.refusal("RCPT") or self._recipient(line.partition("<")[2].partition(">")[0])
+                self.recipient = address
+                return self.refusal("RCPT") or self._recipient(address)
             case "DATA" if self._recipients:
                 return "354 End data with <CR><LF>.<CR><LF>"
             case "RSET" | "HELO":
@@ -139,7 +143,7 @@ class _Session:
         return "250 2.0.0 Ok: queued"
 
 
-async def _converse(session: _Session, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def _converse(session: Session, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     """Commands that arrive together cost one round trip."""
     receiver = session.receiver
     await asyncio.sleep(GREETING_ROUND_TRIPS * receiver.round_trip)
@@ -155,15 +159,19 @@ async def _converse(session: _Session, reader: asyncio.StreamReader, writer: asy
             replies, delay = [], receiver.round_trip
         if closing:
             return
+        due = time.monotonic()
         while end not in pending:
             if not (more := await reader.read(65536)):
                 return
-            pending += more
+            pending = (pending[-len(end):] if in_data else pending) + more
+            due += len(more) / receiver.bytes_per_second
+            if due > time.monotonic():
+                await asyncio.sleep(due - time.monotonic())
         line, _, pending = pending.partition(end)
         reply = await session.final_dot() if in_data else session.command(line.decode(errors="replace"))
         replies.append(reply)
         if reply == EXTENSIONS:
-            delay = (model.CONNECTION_ROUND_TRIPS - GREETING_ROUND_TRIPS) * receiver.round_trip
+            delay = (receiver.connection_round_trips - GREETING_ROUND_TRIPS) * receiver.round_trip
 
 
 class Servers:
@@ -201,9 +209,12 @@ class Servers:
         server.close()
         resolver.close()
 
+    def session(self, receiver: Receiver, source: str) -> Session:
+        return Session(self, receiver, source)
+
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         receiver = self._zone.receivers[writer.get_extra_info("sockname")[0]]
-        session = _Session(self, receiver, writer.get_extra_info("peername")[0])
+        session = self.session(receiver, writer.get_extra_info("peername")[0])
         with contextlib.closing(writer), contextlib.suppress(ConnectionError, asyncio.CancelledError):
             await _converse(session, reader, writer)
         session.end()
