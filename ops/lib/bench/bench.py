@@ -34,6 +34,7 @@ import bench_rebuild
 import bench_relay
 import bench_rows
 import bench_search
+import bench_situations
 import bench_store
 import bench_suppression
 import bench_tracking
@@ -89,6 +90,8 @@ MEASUREMENTS = {
     "internet": Measurement(bench_internet, "time of a mailing to receivers with delays and limits, beside Postfix",
                             {"messages": 5000, "seeds": 3, "seed": 1, "seconds": 600, "jobs": 1}, PROGRAMS[:2],
                             add_options=bench_internet.add_options),
+    "situations": Measurement(bench_situations, "delivery for several senders under changing limits, beside Postfix",
+                              {}, PROGRAMS[:2], add_options=bench_situations.add_options),
     "campaign": Measurement(bench_campaign, "signed, encrypted, full-size mail to many domains, beside Postfix",
                             {"messages": 10_000, "bytes": 40_960, "domains": 2000, "sessions": 50, "runs": 3},
                             switches=(("profile", "one run without Postfix, with CPU time by part"),
