@@ -91,7 +91,7 @@ MEASUREMENTS = {
                             {"messages": 5000, "seeds": 3, "seed": 1, "seconds": 600, "jobs": 1}, PROGRAMS[:2],
                             add_options=bench_internet.add_options),
     "situations": Measurement(bench_situations, "delivery for several senders under changing limits, beside Postfix",
-                              {}, PROGRAMS[:2], add_options=bench_situations.add_options),
+                              {"jobs": 12}, PROGRAMS[:2], add_options=bench_situations.add_options),
     "campaign": Measurement(bench_campaign, "signed, encrypted, full-size mail to many domains, beside Postfix",
                             {"messages": 10_000, "bytes": 40_960, "domains": 2000, "sessions": 50, "runs": 3},
                             switches=(("profile", "one run without Postfix, with CPU time by part"),

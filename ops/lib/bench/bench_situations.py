@@ -130,8 +130,9 @@ def _measure_all(options: argparse.Namespace, machine: str, runs: list[tuple[mod
             concurrent.futures.ThreadPoolExecutor(len(runs) + 1) as pool:
         futures: list[concurrent.futures.Future[None]] = []
         for situation, relay in runs:
-            while not all(one.done() for one in futures) and _cpu_percent() > options.cpu:
-                pass
+            while running := sum(not one.done() for one in futures):
+                if _cpu_percent() <= options.cpu and running < options.jobs:
+                    break
             if time.monotonic() >= deadline:
                 break
             order = situations_run.Order(situation, relay, machine, deadline, f"{folder}/{len(futures)}", options.logs)
