@@ -166,7 +166,7 @@ class AttemptRunnerTest : public testing::Test {
   // All attempts use one slot. `entered_` is the answer of the next hop's limits.
   void Start(const std::vector<std::string>& recipients) {
     report_.reset();
-    auto policy = ReadPolicy("destinations { destination: '*' recipients_per_transaction_max: 1 }");
+    auto policy = ReadPolicy(policy_);
     ASSERT_TRUE(policy.ok()) << policy.ProblemText("policy");
     auto task = std::make_shared<AttemptTask>();
     task->group = GroupId{1};
@@ -210,6 +210,7 @@ class AttemptRunnerTest : public testing::Test {
   ToRemote connector_;
   OwnHostRegistry own_hosts_;
   absl::Status entered_ = absl::OkStatus();
+  std::string policy_ = "destinations { destination: '*' recipients_per_transaction_max: 1 }";
   bool behind_ = false;
   std::optional<queue::ReceiverLease> lease_;
   std::shared_ptr<RecipientTokens> tokens_;
@@ -228,6 +229,17 @@ TEST_F(AttemptRunnerTest, WhatWasSentIsToldThoughTheRestHasToWaitForAConnection)
   EXPECT_EQ(report.outcomes[1].outcome, OutcomeClass::kNotAttempted);
   EXPECT_TRUE(report.not_sent);  // So the other recipient keeps its due time.
   EXPECT_FALSE(report.waits_for_next_hop);
+}
+
+TEST_F(AttemptRunnerTest, UnderARateAnAttemptHasOneTransaction) {
+  Script too_many = Takes("b@one.test");
+  too_many.insert(too_many.begin() + 4, {"C: RCPT TO:<c@one.test>", "S: 452 4.5.3 too many"});
+  Serve({kHello + too_many + Script{"quiet"}});
+  policy_ = "next_hops { host: 'mx.one.test' message_rate: '1/5s' }";
+  const AttemptReport report = Attempt({"b@one.test", "c@one.test", "d@one.test"});
+  EXPECT_EQ(report.outcomes.at(0).outcome, OutcomeClass::kDelivered);
+  EXPECT_EQ(report.postponed, (std::vector<size_t>{1, 2}));
+  EXPECT_FALSE(report.not_sent);
 }
 
 TEST_F(AttemptRunnerTest, ALearnedLimitOfMessagesAppliesToAKeptConnection) {

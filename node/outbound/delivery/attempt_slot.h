@@ -30,6 +30,7 @@ struct AttemptSlot {
   uint32_t messages_max = 100;  // Per connection.
   bool warm = false;            // One of its connections may be open.
   bool behind = false;          // The attempt waits for the one under way in this slot to end.
+  bool has_rate = false;        // The permits are for one transaction.
   // Reports the next hop found in DNS, and asks for its permit. Empty if that is not needed.
   std::function<void(const NextHopSite& site, std::function<void(NextHopAnswer)> done)> enter;
 

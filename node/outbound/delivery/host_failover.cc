@@ -41,10 +41,10 @@ HostFailover::HostFailover(size_t recipients, absl::Time started, const Failover
       outcomes_(recipients),
       remotes_(recipients) {}
 
-std::vector<size_t> HostFailover::Due() const {
+std::vector<size_t> HostFailover::PositionsIn(State state) const {
   std::vector<size_t> positions;
   for (size_t i = 0; i < states_.size(); ++i) {
-    if (states_[i] == State::kDue) positions.push_back(i);
+    if (states_[i] == state) positions.push_back(i);
   }
   return positions;
 }
@@ -72,7 +72,7 @@ void HostFailover::OnNoSession(const std::string& remote, const smtp::SessionFai
   if (failure.about == About::kPace) ++slowed_;
   last_word_ = WordOf(outcome);
   for (size_t i = 0; i < states_.size(); ++i) {
-    if (states_[i] == State::kDecided) continue;
+    if (states_[i] >= State::kPostponed) continue;
     states_[i] = State::kAsked;
     KeepIfBetter(i, remote, outcome);
   }
@@ -103,7 +103,7 @@ void HostFailover::OnTransaction(const std::string& remote, const std::vector<si
 
 void HostFailover::OnNoRoute(const smtp::RecipientOutcome& outcome) {
   for (size_t i = 0; i < states_.size(); ++i) {
-    if (states_[i] == State::kDecided) continue;
+    if (states_[i] >= State::kPostponed) continue;
     states_[i] = State::kAsked;
     KeepIfBetter(i, "", outcome);
   }
@@ -126,6 +126,13 @@ std::vector<bool> HostFailover::OpenElsewhere(bool skipped_hosts) const {
     open[i] = states_[i] != State::kDecided && (skipped_hosts || deferred_[i]) &&
               !DeniesRelaying(outcomes_[i]);
   return open;
+}
+
+void HostFailover::PostponeDue() {
+  for (const size_t position : Due()) {
+    states_[position] = State::kPostponed;
+    Keep(position, "", {});
+  }
 }
 
 void HostFailover::Interrupt() {
@@ -160,11 +167,12 @@ bool HostFailover::open() const {
 }
 
 bool HostFailover::hosts_failed() const {
-  return std::all_of(outcomes_.begin(), outcomes_.end(), [](const auto& outcome) {
+  const auto failed = std::ranges::count_if(outcomes_, [](const auto& outcome) {
     if (outcome.outcome != OutcomeClass::kTemporary) return false;
     return outcome.phase < Phase::kMail || outcome.about == About::kHost ||
            outcome.about == About::kPace;
   });
+  return failed + std::ranges::count(states_, State::kPostponed) == std::ssize(outcomes_);
 }
 
 }  // namespace holdfast::node

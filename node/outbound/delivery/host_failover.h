@@ -40,7 +40,7 @@ class HostFailover {
   HostFailover(size_t recipients, absl::Time started, const FailoverLimits& limits = {});
 
   // Positions of the recipients for the next transaction with the current host.
-  std::vector<size_t> Due() const;
+  std::vector<size_t> Due() const { return PositionsIn(State::kDue); }
 
   // No session could be established with `remote`.
   void OnNoSession(const std::string& remote, const smtp::SessionFailure& failure);
@@ -54,6 +54,9 @@ class HostFailover {
   bool WantsNextHost(absl::Time now) const;
   // Moves to the next host; all open recipients are due again.
   void NextHost();
+  // The recipients that are due are left for another attempt, and count as not attempted.
+  void PostponeDue();
+  std::vector<size_t> Postponed() const { return PositionsIn(State::kPostponed); }
   // The attempt ends for a local reason. Undecided recipients count as not attempted.
   void Interrupt();
 
@@ -74,8 +77,9 @@ class HostFailover {
   bool hosts_failed() const;
 
  private:
-  enum class State { kDue, kAsked, kDecided };
+  enum class State { kDue, kAsked, kPostponed, kDecided };
 
+  std::vector<size_t> PositionsIn(State state) const;
   void KeepIfBetter(size_t position, const std::string& remote,
                     const smtp::RecipientOutcome& outcome);
   void Keep(size_t position, const std::string& remote, const smtp::RecipientOutcome& outcome);

@@ -33,6 +33,8 @@ AttemptSlot NextHopPermits::SlotOf(const queue::Grant& grant, const queue::Origi
   if (grant.next_hop) slot.next_hop = grant.next_hop->host;
   slot.warm = grant.warm;
   slot.behind = grant.behind;
+  slot.has_rate = grant.limits.rate_messages > 0 ||
+                  (grant.next_hop && grant.next_hop->limits.rate_messages > 0);
   slot.messages_max =
       (grant.next_hop ? grant.next_hop->limits : grant.limits).messages_per_connection_max;
   slot.enter = [this, key = grant.key, attempt_id = grant.attempt_id,

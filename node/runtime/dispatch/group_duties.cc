@@ -443,6 +443,7 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
     task->providers.insert(row.providers().begin(), row.providers().end());
   }
   if (task->recipients.empty()) return nullptr;
+  split_units_.SkipDeferred(grant.key, &task->recipients);
   for (const queue::rows::BodyRefRow& body : view.row.bodies()) {
     task->bodies.push_back(
         {{{group_, body.index(), body.term(), body.ordinal()}, body.bytes(), body.crc32c()},
@@ -476,6 +477,7 @@ void GroupDuties::Launch(std::shared_ptr<AttemptTask> task, const queue::UnitKey
         auto shared = std::make_shared<AttemptReport>(std::move(report));
         shared->feedback.begun = shared->begun && !shared->waits_for_next_hop;
         apply->Post([this, done = std::move(done), shared = std::move(shared)] {
+          DropPostponed(done.get(), shared.get());
           parts_.receivers->Finish(*done, shared->feedback);
           parts_.judge.confirmation().Await(*done, *shared,
                                             [this, done, shared] { OnAttemptDone(done, *shared); });
@@ -580,6 +582,7 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptVerdict& v
   const uint64_t attempt_id = task.attempt_id;
   MadeOutcome made = outcomes_.Make(view, task.unit, KeyOf(attempt_id), task.recipients, report,
                                     *policy, random_.Next());
+  split_units_.Schedule(found.key, report, view.units[task.unit].row.due_us(), &made.outcome);
   if (task.source && task.source->outcome) *made.outcome.mutable_source() = *task.source->outcome;
   AddSuppressions(task, report, &made.outcome);
   if (verdict.history && state_version_ >= LevelOf(Feature::kTestedPauses)) {

@@ -51,6 +51,7 @@
 #include "node/runtime/dispatch/outcome_writer.h"
 #include "node/runtime/dispatch/recorder.h"
 #include "node/runtime/dispatch/retry_sweep.h"
+#include "node/runtime/dispatch/split_units.h"
 #include "node/runtime/dispatch/suppression_sweep.h"
 #include "node/runtime/dispatch/unit_views.h"
 #include "node/runtime/dispatch/unreadable_units.h"
@@ -257,6 +258,7 @@ class GroupDuties {
   absl::Duration next_raise_;                    // Clock::SinceBoot().
   // Attempts of this life, from grant to recorded outcome, by attempt id.
   AttemptsUnderWay under_way_;
+  SplitUnits split_units_;
   // Granted, and to be held instead of attempted, by attempt id.
   std::map<uint64_t, queue::UnitKey> quarantined_;
   // The attempt that was made alone, while its outcome is recorded. It is still in suspects_gate.
