@@ -7,12 +7,7 @@
 namespace holdfast::queue {
 namespace {
 
-// Of the messages allowed in a period, so many may go at once.
-constexpr double kBurst = 0.1;
 constexpr uint32_t kOvertakenPerBulkPermit = kBulkShareDivisor - 1;
-constexpr double kBulkPart = 1 - 1.0 / kBulkShareDivisor;
-// Sums of small parts miss a whole by less.
-constexpr double kRounding = 1e-6;
 // A message counts for 1/e after so long, when we ask how many go now.
 constexpr absl::Duration kRecent = absl::Seconds(10);
 // Who was short of messages so lately wants all there are.
@@ -51,21 +46,21 @@ void AttemptPermits::DropOldWishes(Entry& entry) const {
   std::erase_if(entry.wishes, [oldest](const Wish& wish) { return wish.asked < oldest; });
 }
 
-void AttemptPermits::FillTokens(Entry& entry, double messages) const {
-  const double full = std::max(messages * kBurst, 1.0);
-  if (entry.tokens_at == -absl::InfiniteDuration()) {
-    entry.tokens = entry.bulk_tokens = full;
-  } else if (entry.limits.rate_period > absl::ZeroDuration()) {
-    const double more =
-        messages * absl::FDivDuration(now_ - entry.tokens_at, entry.limits.rate_period);
-    entry.tokens += more;
-    entry.bulk_tokens += more * kBulkPart;
-  }
-  entry.tokens = std::min(entry.tokens, full);
-  // A burst of bulk mail leaves at least one message, if the burst has two.
-  const double bulk_full = std::max(std::min(full * kBulkPart, full - 1), 1.0);
-  entry.bulk_tokens = std::min(entry.bulk_tokens, bulk_full);
-  entry.tokens_at = now_;
+void AttemptPermits::FillTokens(Entry& entry, const Allowance& allowance) const {
+  const bool was_short = now_ - entry.all.short_of_tokens < options_.wish_lifetime;
+  entry.rate.Fill(now_, entry.limits.rate_period, allowance, was_short);
+}
+
+// A node that waits for its turn at a connection could not use them.
+std::optional<TicketRequest> AttemptPermits::RequestTickets(const LimitKey& key,
+                                                            Entry& entry) const {
+  if (entry.limits.rate_messages == 0) return std::nullopt;
+  const Allowance allowance = allowance_for_(key, entry.limits);
+  if (!entry.wishes.empty()) FillTokens(entry, allowance);
+  uint32_t waiting = 0;
+  for (const Wish& wish : entry.wishes) waiting += wish.more;
+  return entry.rate.Request(now_, allowance.connections >= 1 ? waiting : 0,
+                            std::ranges::all_of(entry.wishes, &Wish::bulk));
 }
 
 void AttemptPermits::CountMessage(Usage& usage) const {
@@ -94,9 +89,8 @@ void AttemptPermits::Serve(Entry& entry, uint32_t asker, const PermitWant& want)
   if (entry.served != asker) entry.served_since = now_;
   entry.served = asker;
   if (want.limits.rate_messages > 0) CountMessage(entry.all);
-  if (want.limits.rate_messages > 0) entry.tokens -= 1;
+  if (want.limits.rate_messages > 0) entry.rate.Take();
   if (want.bulk) {
-    if (want.limits.rate_messages > 0) entry.bulk_tokens -= 1;
     entry.overtaken -= std::min(entry.overtaken, kOvertakenPerBulkPermit);
     return;
   }
@@ -178,11 +172,8 @@ uint32_t AttemptPermits::AheadOfKind(const Entry& entry, uint32_t asker, bool bu
   return ahead;
 }
 
-// Nobody waits for bulk mail that has used up its part of the rate.
 uint32_t AttemptPermits::OwedToBulk(const Entry& entry) {
-  const uint32_t owed = entry.overtaken / kOvertakenPerBulkPermit;
-  if (entry.limits.rate_messages == 0) return owed;
-  return static_cast<uint32_t>(std::clamp<double>(entry.bulk_tokens + kRounding, 0, owed));
+  return entry.overtaken / kOvertakenPerBulkPermit;
 }
 
 uint32_t AttemptPermits::AheadOf(const Entry& entry, uint32_t asker, bool bulk) {
@@ -206,14 +197,14 @@ const AttemptPermits::Wish* AttemptPermits::FirstWish(const Entry& entry) {
 bool AttemptPermits::HasMessage(Entry& entry, uint32_t asker, const PermitWant& want,
                                 const Allowance& allowance) {
   if (want.limits.rate_messages == 0) return true;
-  FillTokens(entry, allowance.messages);
-  if (entry.tokens < 1 || (want.bulk && entry.bulk_tokens < 1)) {
+  FillTokens(entry, allowance);
+  const uint32_t tokens = entry.rate.Tokens(want.bulk && OwedToBulk(entry) == 0);
+  if (tokens == 0) {
+    if (now_ - entry.all.short_of_tokens >= options_.wish_lifetime) shortage_ = true;
     entry.all.short_of_tokens = now_;
     if (!want.bulk) entry.priority.short_of_tokens = now_;
   }
-  if (want.bulk && entry.bulk_tokens + kRounding < 1 + AheadOfKind(entry, asker, true))
-    return false;
-  return entry.tokens + kRounding >= 1 + AheadOf(entry, asker, want.bulk);
+  return tokens > AheadOf(entry, asker, want.bulk);
 }
 
 bool AttemptPermits::MayTakeMessage(uint32_t asker, const PermitWant& want) {
@@ -229,11 +220,11 @@ void AttemptPermits::TakeMessage(uint32_t asker, const PermitWant& want) {
   Entry* const entry = Find(want.key);
   if (entry == nullptr) return;
   Serve(*entry, asker, want);
-  if (entry->tokens + kRounding >= 1) WakeFirst(*entry);
+  if (entry->rate.Tokens() > 0) WakeFirst(*entry);
 }
 
 void AttemptPermits::GiveBackMessage(const LimitKey& key) {
-  if (Entry* const entry = Find(key)) entry->tokens += 1;
+  if (Entry* const entry = Find(key)) entry->rate.GiveBack();
 }
 
 bool AttemptPermits::TakeForProbe(std::span<const PermitWant> wants, bool sends_mail) {
@@ -243,15 +234,15 @@ bool AttemptPermits::TakeForProbe(std::span<const PermitWant> wants, bool sends_
     const Allowance allowance = allowance_for_(want.key, want.limits);
     if (entry.probes > 0 && OpenAt(entry) + entry.probes > allowance.connections) return false;
     if (!sends_mail || want.limits.rate_messages == 0) continue;
-    FillTokens(entry, allowance.messages);
-    if (entry.tokens + kRounding >= 0) continue;
+    FillTokens(entry, allowance);
+    if (!entry.rate.has_debt()) continue;
     entry.all.short_of_tokens = entry.priority.short_of_tokens = now_;
     return false;
   }
   for (const PermitWant& want : wants) {
     Entry& entry = *Find(want.key);
     ++entry.probes;
-    if (sends_mail && want.limits.rate_messages > 0) entry.tokens -= 1;
+    if (sends_mail && want.limits.rate_messages > 0) entry.rate.Take();
   }
   return true;
 }
@@ -295,8 +286,8 @@ uint32_t AttemptPermits::TakeSlot(Entry& entry, uint32_t asker, const PermitWant
         std::max(entry.priority.peak, std::min(++entry.priority_attempts, entry.busy));
   }
   // Permits that came back together woke one asker together.
-  const bool is_more = entry.busy + 1 <= connections &&
-                       (want.limits.rate_messages == 0 || entry.tokens + kRounding >= 1);
+  const bool is_more =
+      entry.busy + 1 <= connections && (want.limits.rate_messages == 0 || entry.rate.Tokens() > 0);
   if (is_more || MayBeFollowed(slot, want.line)) WakeFirst(entry);
   return number;
 }
@@ -454,18 +445,18 @@ void AttemptPermits::WakeFirst(const Entry& entry) const {
   if (wake_ && first != nullptr) wake_(first->asker % (1U << kAskerBits));
 }
 
-void AttemptPermits::OnMoreAllowed(const LimitKey& key) {
-  if (const Entry* const entry = Find(key)) WakeFirst(*entry);
+void AttemptPermits::OnMoreAllowed(const LimitKey& key, std::span<const absl::Duration> tickets) {
+  Entry* const entry = Find(key);
+  if (entry == nullptr) return;
+  for (const absl::Duration wait : tickets) entry->rate.AddTicket(now_ + wait);
+  WakeFirst(*entry);
 }
 
 void AttemptPermits::GiveBack(const LimitKey& key, uint32_t number, bool used, bool bulk) {
   Entry* const entry = Find(key);
   if (entry == nullptr || number >= entry->slots.size() || !entry->slots[number].busy) return;
   Slot& slot = entry->slots[number];
-  if (!used && entry->limits.rate_messages > 0) {
-    entry->tokens += 1;
-    if (bulk) entry->bulk_tokens += 1;
-  }
+  if (!used && entry->limits.rate_messages > 0) entry->rate.GiveBack();
   if (!bulk && entry->priority_attempts > 0) --entry->priority_attempts;
   if (used && slot.taken > quick_after_) slot.slow = false;
   if (!used && slot.followed) slot.slow = true;
@@ -563,10 +554,12 @@ PermitWait AttemptPermits::WaitAt(const LimitKey& key, const DestinationLimits& 
     const bool is_probed = !limits.backoff.has_others && entry->health.IsProbed(options_.health);
     return {is_probed ? Why::kProbe : Why::kConnections, now_, entry->health.why()};
   }
-  if (limits.rate_messages == 0 || allowance.messages <= 0) return {};
-  const double due = std::max(1 - entry->tokens, bulk ? (1 - entry->bulk_tokens) / kBulkPart : 0);
-  const absl::Duration next = entry->tokens_at + limits.rate_period * (due / allowance.messages);
-  return now_ < next ? PermitWait{Why::kRate, next, ""} : PermitWait{};
+  if (limits.rate_messages == 0) return {};
+  // A node gets tickets only while its mail waits, and uses each token at once while it does.
+  const bool is_short = now_ - entry->all.short_of_tokens < options_.wish_lifetime;
+  const absl::Duration next = std::max(entry->rate.NextToken(bulk), now_);
+  const bool is_known = next != absl::InfiniteDuration();
+  return is_short || (is_known && now_ < next) ? PermitWait{Why::kRate, next, ""} : PermitWait{};
 }
 
 uint32_t AttemptPermits::OpenAt(const Entry& entry) const {
@@ -582,7 +575,10 @@ Allowance AttemptPermits::WantedBy(const Usage& usage, const DestinationLimits& 
   const double recent = usage.recent * Decay(now_ - usage.recent_at) *
                         absl::FDivDuration(limits.rate_period, kRecent);
   const bool is_short = now_ - usage.short_of_tokens < kShortFor;
-  return {connections, is_short ? all : std::min(all, recent * kWantedOverRecent)};
+  if (is_short) return {connections, all};
+  // It must stop wanting before it is forgotten, or the coordinator would keep its floor for it.
+  if (now_ - usage.recent_at >= kRecent / 2) return {connections, 0};
+  return {connections, std::min(all, recent * kWantedOverRecent)};
 }
 
 PermitDemand AttemptPermits::DemandOf(const Entry& entry) const {
@@ -606,7 +602,7 @@ bool AttemptPermits::IsForgettable(const Entry& entry) const {
   }
   // Full again, whatever the share.
   return entry.limits.rate_messages == 0 ||
-         now_ - entry.tokens_at >= std::max(entry.limits.rate_period, kRecent);
+         now_ - entry.rate.filled_at() >= std::max(entry.limits.rate_period, kRecent);
 }
 
 void AttemptPermits::VisitDemands(const Visitor& visitor) {
@@ -615,7 +611,11 @@ void AttemptPermits::VisitDemands(const Visitor& visitor) {
   EraseIf([&](auto& one) {
     auto& [key, entry] = one;
     DropOldWishes(entry);
-    if (!key.is_receiver()) visitor(key, entry.limits, DemandOf(entry));
+    if (!key.is_receiver()) {
+      PermitDemand demand = DemandOf(entry);
+      demand.tickets = RequestTickets(key, entry);
+      visitor(key, entry.limits, demand);
+    }
     if (next_peak) {
       entry.all.last_peak = std::exchange(entry.all.peak, entry.busy);
       entry.priority.last_peak =

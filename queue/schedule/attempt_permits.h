@@ -24,12 +24,11 @@
 //
 // What it promises: never more slots than the allowance at the time, nor than the place bears by
 // what attempts found (queue/schedule/health.h); those who could get none take turns, one permit
-// each, or all that come back within options.turn; the allowance of messages is spread over the
-// period, with a burst of a tenth of it. How much this node is allowed, the caller says: all of the
+// each, or all that come back within options.turn; no period has more transactions than its rate
+// allows (queue/schedule/transaction_rate.h). How much this node is allowed, the caller says: all of the
 // policy's limits, or this node's share.
 //
-// Bulk mail waits behind all other askers, except that it gets every tenth permit. It uses at most
-// nine tenths of a rate, so that other mail usually finds an unused part.
+// Bulk mail waits behind all other askers, except that it gets every tenth permit.
 //
 // Threads: owned by the apply context; pure.
 // Limits:  options.places_max; slots and wishes by the schedulers' own limits.
@@ -57,6 +56,7 @@
 #include "queue/schedule/route_backoffs.h"
 #include "queue/schedule/route_lookup.h"
 #include "queue/schedule/scheduler_types.h"
+#include "queue/schedule/transaction_rate.h"
 
 namespace holdfast::queue {
 
@@ -116,8 +116,9 @@ class AttemptPermits {
   // not to wait for its turn. What it has it still gives back.
   void Withdraw(uint32_t asker, const LimitKey& key);
   void Forget(uint32_t asker);
-  // The allowance there may have grown: who waits need not wait for its next look.
-  void OnMoreAllowed(const LimitKey& key);
+  // The allowance there may have grown: who waits need not wait for its next look. `tickets`: when
+  // each new one becomes valid, from now.
+  void OnMoreAllowed(const LimitKey& key, std::span<const absl::Duration> tickets = {});
 
   // What the attempt in this slot found, before it is given back. `luck`: any 64 random bits.
   void Tell(const LimitKey& key, uint32_t slot, const AttemptFinding& finding, uint64_t luck);
@@ -196,9 +197,7 @@ class AttemptPermits {
     std::list<Wish> wishes;  // In the order of their turns.
     uint32_t served = 0;     // The asker that took a permit last, and since when its turn lasts.
     absl::Duration served_since = -absl::InfiniteDuration();
-    double tokens = 0;
-    absl::Duration tokens_at = -absl::InfiniteDuration();
-    double bulk_tokens = 0;  // Bulk mail needs one of these too.
+    TransactionRate rate;
     Usage all;
     Usage priority;                  // Of the mail that is not bulk.
     uint32_t priority_attempts = 0;  // Including those behind another.
@@ -247,7 +246,8 @@ class AttemptPermits {
   uint32_t OpenAt(const Entry& entry) const;
   double ConnectionsAt(const Entry& entry, const DestinationLimits& limits,
                        const Allowance& allowance) const;
-  void FillTokens(Entry& entry, double messages) const;
+  void FillTokens(Entry& entry, const Allowance& allowance) const;
+  std::optional<TicketRequest> RequestTickets(const LimitKey& key, Entry& entry) const;
   void CountMessage(Usage& usage) const;
   Allowance WantedBy(const Usage& usage, const DestinationLimits& limits) const;
   PermitDemand DemandOf(const Entry& entry) const;

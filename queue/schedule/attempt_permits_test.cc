@@ -48,7 +48,7 @@ TEST(AttemptPermitsTest, AProbeThatSendsMailCountsAsAMessage) {
   EXPECT_TRUE(permits.TakeForProbe(wants, /*sends_mail=*/true));
   EXPECT_FALSE(permits.TakeForProbe(wants, /*sends_mail=*/true));
   EXPECT_TRUE(permits.TakeForProbe(wants, /*sends_mail=*/false));
-  permits.Advance(limits.rate_period);
+  permits.Advance(limits.rate_period * 1.1);
   EXPECT_FALSE(permits.Take(1, kA, limits, 1));
   EXPECT_TRUE(permits.TakeForProbe(wants, /*sends_mail=*/true));
 }
@@ -235,11 +235,11 @@ TEST(AttemptPermitsTest, ARateIsSpreadOverItsPeriod) {
       ++taken;
     }
     if (tenths == 0) {
-      EXPECT_EQ(taken, 6);
+      EXPECT_EQ(taken, 4);
     }
   }
-  EXPECT_GE(taken, 120);
-  EXPECT_LE(taken, 126);
+  EXPECT_GE(taken, 108);
+  EXPECT_LE(taken, 120);
   EXPECT_EQ(permits.DemandOf(kA).wanted.messages, 60);
 }
 
@@ -388,7 +388,7 @@ TEST_F(BehindTest, WhereOneGaveUpNobodyWaitsUntilAnotherWasQuick) {
 }
 
 TEST_F(BehindTest, WhoGaveUpHasSentNoMessage) {
-  const DestinationLimits rated = Limits(1, 30);  // Three at once.
+  const DestinationLimits rated = Limits(1, 40);  // Three at once.
   const std::vector<PermitWant> want = {{kA, rated}};
   Warm(want, 1);
   ASSERT_TRUE(Take(want));
@@ -486,7 +486,7 @@ TEST(AttemptPermitsTest, SaysWhatHoldsUp) {
   while (const auto slot = permits.Take(1, kA, rated, 9)) permits.GiveBack(kA, *slot);
   PermitWait wait = permits.WaitAt(kA, rated);
   EXPECT_EQ(wait.why, PermitWait::Why::kRate);
-  EXPECT_EQ(wait.until, absl::Seconds(101));
+  EXPECT_EQ(wait.until, absl::Seconds(100) + absl::Minutes(1) * (1 / (kUsableRatePart * 60)));
   const auto slot = permits.Take(1, kB, Limits(5), 1);
   ASSERT_TRUE(slot);
   permits.Tell(kB, *slot, {AttemptFinding::Kind::kUnreachable, "refused"}, 0);

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,13 +20,15 @@ namespace holdfast::queue {
 // The lower bits of an asker identify whom to wake. The upper bits tell its subqueues apart.
 inline constexpr uint32_t kAskerBits = 16;
 // While bulk mail and other mail wait for the same limit, bulk mail gets one grant in this many.
-// It also leaves one part in this many of each rate, and of the node's attempts, unused.
+// It also leaves one part in this many of the node's attempts unused.
 inline constexpr uint32_t kBulkShareDivisor = 10;
 
 // What this node may do at a destination.
 struct Allowance {
   double connections = 0;  // At once; the whole part counts.
   double messages = 0;     // Per DestinationLimits::rate_period; of no account without a rate.
+  // If set, only so many of them need no ticket (transaction_rate.h).
+  std::optional<double> without_tickets = std::nullopt;
   friend bool operator==(const Allowance&, const Allowance&) = default;
 };
 
@@ -81,7 +84,7 @@ struct PermitWait {
     kPaused,  // By an operator. Permits know nothing of it.
   };
   Why why = Why::kNothing;
-  absl::Duration until;  // Since boot; with kBackoff, kRate and kPaused.
+  absl::Duration until;  // Since boot; with kBackoff, kRate and kPaused. Infinite: unknown.
   std::string answer;    // What the last attempt heard, if that is why.
 };
 
@@ -92,11 +95,20 @@ struct SurplusConnection {
   uint64_t use = 0;
 };
 
+// What a node tells the coordinator of a rate. Times count from now.
+struct TicketRequest {
+  uint32_t wanted = 0;
+  bool bulk = false;                      // Only bulk mail wants them.
+  std::vector<absl::Duration> used = {};  // Within TicketPeriod().
+  std::vector<absl::Duration> held = {};  // When they become valid.
+};
+
 // What a place takes and wants on this node, in the units of Allowance.
 struct PermitDemand {
   uint32_t open = 0;    // Connections that may be open now: slots in use, and those not cold yet.
   Allowance wanted;     // The most of late.
   Allowance bulk = {};  // The part of it that only bulk mail wants.
+  std::optional<TicketRequest> tickets = std::nullopt;  // Set while tickets are wanted or held.
 };
 
 }  // namespace holdfast::queue

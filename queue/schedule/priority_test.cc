@@ -144,17 +144,17 @@ TEST(PriorityTest, BulkMailKeepsATenthOfTheGrants) {
   }
 }
 
-TEST(PriorityTest, BulkMailLeavesATenthOfTheRate) {
+TEST(PriorityTest, BulkMailLeavesAPartOfTheBurst) {
   PriorityBench bench;
   bench.routes.limits.rate_messages = 100;
   bench.routes.limits.rate_period = absl::Seconds(10);
   bench.Queue(400, News());
-  EXPECT_NEAR(bench.Run(400)["news"], 9 + 180, 2);
-  bench.Queue(5, Resets());
-  EXPECT_EQ(bench.Tick()["resets"], 5);
+  EXPECT_NEAR(bench.Run(400)["news"], 4 + 186, 2);
+  bench.Queue(2, Resets());
+  EXPECT_EQ(bench.Tick()["resets"], 2);
   const PermitDemand demand = bench.permits.DemandOf(LimitKey::Destination("one.test"));
   EXPECT_EQ(demand.wanted.messages, 100);
-  EXPECT_NEAR(demand.bulk.messages, 100 - 5 * 1.5, 1);
+  EXPECT_NEAR(demand.bulk.messages, 100 - 2 * 1.5, 1);
 }
 
 TEST(PriorityTest, TheRateOfAStreamCoversAllItsDestinationsAndNoOtherMail) {
@@ -166,10 +166,10 @@ TEST(PriorityTest, TheRateOfAStreamCoversAllItsDestinationsAndNoOtherMail) {
   bench.Queue(30, Resets(), "two.test");
   bench.Queue(30, {});
   PriorityBench::Counts counts = bench.Run(190);
-  EXPECT_EQ(counts["resets"], 10);
+  EXPECT_EQ(counts["resets"], 9);
   EXPECT_EQ(counts[""], 30);
   bench.Tick();
-  EXPECT_EQ(ReadDestination(bench.queue.tables(), "two.test")->ready_units(), 25u);
+  EXPECT_EQ(ReadDestination(bench.queue.tables(), "two.test")->ready_units(), 26u);
 }
 
 TEST(PriorityTest, APausedMailingIsNotReadAndBlocksNothing) {

@@ -139,8 +139,7 @@ TEST(SchedulerTest, RatesAreKept) {
       ++granted;
     }
   }
-  EXPECT_GE(granted, 6u);
-  EXPECT_LE(granted, 7u);  // One each 20 seconds.
+  EXPECT_EQ(granted, 6u);
 }
 
 TEST(SchedulerTest, WhatOthersTookOfALimitIsNotGranted) {

@@ -108,10 +108,9 @@ double RecentMailingRate(const queue::rows::MailingStatsRow& stats, absl::Time n
   return ended / std::max(absl::ToDoubleSeconds(now - absl::FromUnixSeconds(since)), 1.0);
 }
 
-double UsableRate(const PolicySnapshot& policy, const queue::LimitKey& key, bool bulk) {
+double UsableRate(const PolicySnapshot& policy, const queue::LimitKey& key) {
   const queue::DestinationLimits limits = LimitsOf(policy, key);
-  return limits.rate_messages / absl::ToDoubleSeconds(limits.rate_period) *
-         (bulk ? 1 - 1.0 / queue::kBulkShareDivisor : 1);
+  return limits.rate_messages / absl::ToDoubleSeconds(limits.rate_period) * queue::kUsableRatePart;
 }
 
 void LowerRateMax(double rate, const char* setting, ReceiverBacklog* backlog) {
@@ -127,7 +126,7 @@ struct GroupedBacklog {
 };
 
 // The largest first. A domain that is stopped, or has a rate of its own, is listed by itself.
-std::vector<GroupedBacklog> GroupByReceiver(const PolicySnapshot& policy, bool bulk,
+std::vector<GroupedBacklog> GroupByReceiver(const PolicySnapshot& policy,
                                             const BacklogSample& sample,
                                             const ClusterPaces& paces) {
   std::map<std::pair<bool, std::string>, GroupedBacklog> by_id;
@@ -139,7 +138,7 @@ std::vector<GroupedBacklog> GroupByReceiver(const PolicySnapshot& policy, bool b
       if (known.receiver_id().empty()) known = answer.paces(index);
       limit = std::max(limit, answer.paces(index).limit());
     }
-    const double rate_max = UsableRate(policy, queue::LimitKey::Destination(destination), bulk);
+    const double rate_max = UsableRate(policy, queue::LimitKey::Destination(destination));
     const bool is_paused = limit == peer_call::DestinationPace::PAUSED;
     const bool is_unknown = known.receiver_id().empty();
     const bool is_alone =
@@ -180,10 +179,9 @@ double RateOfAllReceivers(const ClusterPaces& paces) {
   return sum;
 }
 
-void AddNextHopRates(const PolicySnapshot& policy, bool bulk, size_t addresses,
-                     GroupedBacklog* group) {
+void AddNextHopRates(const PolicySnapshot& policy, size_t addresses, GroupedBacklog* group) {
   const std::string& name = group->next_hop;
-  LowerRateMax(UsableRate(policy, queue::LimitKey::NextHop(name), bulk), "next_hops.message_rate",
+  LowerRateMax(UsableRate(policy, queue::LimitKey::NextHop(name)), "next_hops.message_rate",
                &group->backlog);
   const auto& rules = policy.settings().next_hops;
   const auto rule = rules.find(rules.contains(name) ? name : name.substr(0, name.rfind(':')));
@@ -243,11 +241,10 @@ std::optional<admin::MailingEstimate> GatherEstimate(const MailingEstimator::Par
   backlog.deferred = sample.deferred;
   backlog.rate = RecentMailingRate(status.stats, parts.clock.Now());
   backlog.receivers_rate = RateOfAllReceivers(paces);
-  backlog.stream_rate_max =
-      UsableRate(*policy, queue::LimitKey::Stream(envelope.stream()), /*bulk=*/false);
-  for (GroupedBacklog& group : GroupByReceiver(*policy, envelope.bulk(), sample, paces)) {
+  backlog.stream_rate_max = UsableRate(*policy, queue::LimitKey::Stream(envelope.stream()));
+  for (GroupedBacklog& group : GroupByReceiver(*policy, sample, paces)) {
     if (!group.next_hop.empty()) {
-      AddNextHopRates(*policy, envelope.bulk(), sources.size(), &group);
+      AddNextHopRates(*policy, sources.size(), &group);
       if (backlog.receivers.size() < kWarmingReceiversRead)
         AddWarmUpAllowances(parts, sources, &group);
     }

@@ -7,7 +7,8 @@
 namespace holdfast::node {
 namespace {
 
-absl::Time NextWholeSecond(absl::Time time) {
+std::optional<absl::Time> NextWholeSecond(absl::Time time) {
+  if (time == absl::InfiniteFuture()) return std::nullopt;
   return absl::FromUnixSeconds(absl::ToUnixSeconds(time + absl::Seconds(1) - absl::Nanoseconds(1)));
 }
 
@@ -19,7 +20,8 @@ WaitText Make(const std::string& what, std::optional<absl::Time> until, std::str
   return {format("waits for {}{}{}", what, time, because), what + because, until};
 }
 
-WaitText WordsOf(const std::string& name, const queue::PermitWait& wait, absl::Time until) {
+WaitText WordsOf(const std::string& name, const queue::PermitWait& wait,
+                 std::optional<absl::Time> until) {
   using Why = queue::PermitWait::Why;
   switch (wait.why) {
     case Why::kNothing:

@@ -10,6 +10,8 @@ namespace {
 
 // For so long after its last share has run out a node that wanted more may be asking in vain.
 constexpr int kInVainLifetimes = 3;
+// By then the tickets of an earlier term have expired, and the nodes with mail have reported them.
+constexpr absl::Duration kFirstTicketAfter = absl::Milliseconds(1500);
 
 // What remains of an amount; never negative.
 double Rest(double all, double used) { return std::max(all - used, 0.0); }
@@ -61,6 +63,14 @@ double PartByPriority(double capacity, double reserve, const std::vector<double>
     left = Rest(left, first);
   }
   return own + part(left, demands, mine);
+}
+
+// It is about to use a ticket, and has not used one since it asked last.
+bool AwaitsTicket(const ShareAsk& ask) {
+  constexpr absl::Duration kLastAsk = absl::Milliseconds(-300);
+  if (!ask.tickets || (!ask.tickets->used.empty() && ask.tickets->used.back() > kLastAsk))
+    return false;
+  return ask.tickets->held.empty() ? ask.tickets->wanted > 0 : ask.tickets->held.front() > kLastAsk;
 }
 
 }  // namespace
@@ -225,6 +235,23 @@ queue::Allowance ShareCoordinator::FairShare(NodeId node, const Shares& shares,
                      priority_messages, messages, mine, any)};
 }
 
+uint32_t ShareCoordinator::TicketCount(const Shares& shares, const queue::DestinationLimits& limits,
+                                       absl::Duration now) const {
+  if (now < since_ + kFirstTicketAfter) return 0;
+  const double free = FreeOf(limits, voters_.size()).messages;
+  double count = limits.rate_messages;
+  for (const NodeId node : Everybody(shares)) {
+    count -= std::floor(free);
+    const auto share = shares.find(node);
+    if (share != shares.end() && share->second.takes_tickets &&
+        Partakes(node, share->second, now)) {
+      continue;
+    }
+    count -= Rest(Charge(node, shares, limits, now).messages, free);
+  }
+  return static_cast<uint32_t>(std::max(std::round(count), 1.0));
+}
+
 std::optional<ShareGrant> ShareCoordinator::OnAsk(NodeId node, const ShareAsk& ask,
                                                   const queue::DestinationLimits& limits,
                                                   absl::Duration now) {
@@ -247,6 +274,11 @@ std::optional<ShareGrant> ShareCoordinator::OnAsk(NodeId node, const ShareAsk& a
   mine.wanted = Least(ask.wanted, LimitOf(limits));
   mine.bulk = ask.bulk;
   mine.asked = now;
+  // A turn at the connection ends just after a transaction, so the next node is ready in time.
+  if (mine.has_turn && AwaitsTicket(ask) &&
+      limits.rate_period < 2 * options_.turn * limits.rate_messages) {
+    mine.turn_since = std::max(mine.turn_since, now - options_.turn + absl::Milliseconds(1));
+  }
 
   queue::Allowance left = LimitOf(limits);
   for (const NodeId other : Everybody(shares)) {
@@ -263,10 +295,22 @@ std::optional<ShareGrant> ShareCoordinator::OnAsk(NodeId node, const ShareAsk& a
   if (has_turn && !KeepsTurn(mine, now)) mine.turn_since = now;
   mine.has_turn = has_turn;
   mine.grant = ++last_grant_;
-  return ShareGrant{ask.key, term_, mine.grant, mine.share};
+  ShareGrant grant{ask.key, term_, mine.grant, mine.share, std::vector<absl::Duration>()};
+  mine.takes_tickets = ask.takes_tickets && !in_vain;
+  if (!ask.tickets) return grant;
+  if (issuers_.size() >= options_.places_max && !issuers_.contains(ask.key)) {
+    issuers_.erase(issuers_.begin());
+  }
+  grant.tickets =
+      issuers_[ask.key].OnRequest({node, askers_[node].boot}, *ask.tickets,
+                                  TicketCount(shares, limits, now), limits.rate_period, now);
+  return grant;
 }
 
 void ShareCoordinator::Sweep(absl::Duration now) {
+  for (auto one = issuers_.begin(); one != issuers_.end();) {
+    one = one->second.Sweep(now) ? issuers_.erase(one) : std::next(one);
+  }
   std::erase_if(places_, [&](const auto& place) {
     const Shares& shares = place.second;
     return std::all_of(shares.begin(), shares.end(), [&](const auto& share) {

@@ -37,6 +37,7 @@
 
 #include "base/strong_id.h"
 #include "node/outbound/limits/share_types.h"
+#include "node/outbound/limits/ticket_issuer.h"
 
 namespace holdfast::node {
 
@@ -81,6 +82,7 @@ class ShareCoordinator {
     queue::Allowance wanted;
     queue::Allowance bulk;  // The part of it that only bulk mail wants.
     uint32_t open = 0;
+    bool takes_tickets = false;  // Instead of its share of the rate.
     bool keeps_to_term = false;  // To a grant of this term, when it asked last.
     absl::Duration asked = -absl::InfiniteDuration();     // Last.
     absl::Duration heard_at = -absl::InfiniteDuration();  // It knew its newest grant, last.
@@ -119,6 +121,9 @@ class ShareCoordinator {
   std::vector<NodeId> Everybody(const Shares& shares) const;
   // Of a node that asked: it divides the limit with the others that did.
   bool Partakes(NodeId node, const Share& share, absl::Duration now) const;
+  // How many tickets may count at once.
+  uint32_t TicketCount(const Shares& shares, const queue::DestinationLimits& limits,
+                       absl::Duration now) const;
 
   const ShareOptions options_;
   const uint64_t term_;
@@ -129,6 +134,7 @@ class ShareCoordinator {
   std::map<NodeId, absl::Duration> silent_at_;  // Last.
   std::map<NodeId, Asker> askers_;
   std::map<queue::LimitKey, Shares> places_;
+  std::map<queue::LimitKey, TicketIssuer> issuers_;  // Kept for the period of the rate.
 };
 
 }  // namespace holdfast::node

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include "node/outbound/limits/destination_limits.h"
@@ -73,7 +74,7 @@ void ShareExchange::Round(absl::Duration now, bool turns_only) {
   bool takes_turns = false;
   permits_.VisitDemands([&](const queue::LimitKey& key, const queue::DestinationLimits& limits,
                             const queue::PermitDemand& demand) {
-    const bool in_turns = limits.concurrency_max < holder_.voters();
+    const bool in_turns = limits.concurrency_max < holder_.voters() || demand.tickets;
     takes_turns = takes_turns || in_turns;
     if (key.text().size() > kKeyBytesMax || (turns_only && !in_turns)) return;
     if (demand.open > holder_.Allowed(key, limits).connections) too_many_open.push_back(key);
@@ -171,10 +172,15 @@ void ShareExchange::Send(NodeId coordinator, std::vector<ShareAsk> asks, absl::D
 
 void ShareExchange::OnGrants(const peer_call::Shares& grants, absl::Duration asked) {
   std::vector<queue::LimitKey> places;
+  permits_.Advance(parts_.clock.SinceBoot());
+  // The coordinator counts a ticket's time from its answer, which may be long ago.
+  const bool is_late = permits_.now() - asked > queue::kTicketLifetime / 2;
   for (const peer_call::ShareGrant& one : grants.grants()) {
     const ShareGrant grant = GrantOf(one);
     holder_.OnGrant(asked, grant);
-    permits_.OnMoreAllowed(grant.key);
+    std::span<const absl::Duration> tickets;
+    if (grant.tickets && !is_late) tickets = *grant.tickets;
+    permits_.OnMoreAllowed(grant.key, tickets);
     places.push_back(grant.key);
   }
   CloseSurplus(places);

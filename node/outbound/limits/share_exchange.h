@@ -1,7 +1,7 @@
 // node/outbound/limits/share_exchange.h
 // ShareExchange makes the limits of destinations and next hops hold over the cluster: it owns the
 // permits of this node's schedulers, asks coordinators for shares once a second (sooner when more
-// is wanted than before, or where nodes take turns), has connections closed that are too many since
+// is wanted than before, or for turns and tickets), has connections closed that are too many since
 // a share shrank, and is the coordinator of the queue groups led here. Each coordinating node gets
 // one call at a time with all that is asked of it.
 //

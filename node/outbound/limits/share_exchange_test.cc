@@ -7,9 +7,13 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "base/random.h"
+#include "base/text.h"
 #include "node/config/config_reader.h"
+#include "node/outbound/limits/destination_limits.h"
 #include "node/replication/env/test_env.h"
 #include "node/replication/groups/fake_groups.h"
 #include "node/replication/peers/fake_peers.h"
@@ -133,6 +137,109 @@ class ThreeNodes : public ::testing::Test {
   std::vector<std::unique_ptr<Others>> peers_;
   std::vector<std::unique_ptr<ShareExchange>> exchanges_;
 };
+
+// Nodes with a backlog start a transaction whenever they may. Each lasts for a tick.
+class RateOfThreeNodes : public ThreeNodes {
+ protected:
+  void SetRule(const std::string& fields) {
+    auto read = ReadPolicy(format("destinations {{ destination: 'a.test' {} }}", fields));
+    ASSERT_TRUE(read.ok()) << read.ProblemText("policy");
+    policy_.Publish(std::make_shared<const PolicySnapshot>(1, std::move(read.settings)));
+    rule_ = LimitsOf(*policy_.Current(), kName);
+  }
+
+  // Returns how many each node has started.
+  std::map<uint64_t, int> Send(absl::Duration time, const std::vector<uint64_t>& busy,
+                               const std::vector<uint64_t>& bulk = {}) {
+    std::map<uint64_t, int> started;
+    for (const absl::Duration end = clock_.SinceBoot() + time; clock_.SinceBoot() < end;) {
+      Advance();
+      for (const auto& [node, slot] : std::exchange(running_, {})) {
+        exchanges_[node - 1]->permits().GiveBack(kName, slot, true, std::ranges::count(bulk, node));
+      }
+      for (const uint64_t node : busy) {
+        const PermitWant want{kName, rule_, 20, false, 0, std::ranges::count(bulk, node) > 0};
+        while (const auto taken = exchanges_[node - 1]->permits().TakeAll(want.bulk, {&want, 1})) {
+          running_.emplace_back(node, taken.slots[0]);
+          starts_.push_back(clock_.SinceBoot());
+          ++started[node];
+        }
+      }
+      apply_.RunAll();
+    }
+    return started;
+  }
+
+  size_t MostInAPeriod() const {
+    ptrdiff_t most = 0;
+    for (auto first = starts_.begin(); first != starts_.end(); ++first) {
+      most = std::max(most, std::ranges::lower_bound(starts_, *first + rule_.rate_period) - first);
+    }
+    return static_cast<size_t>(most);
+  }
+
+  // The part of the rate that these nodes get for a backlog.
+  double PartOfTheRate(const std::vector<uint64_t>& busy, const std::vector<uint64_t>& bulk = {}) {
+    Send(absl::Seconds(15), busy, bulk);
+    const size_t first = starts_.size();
+    Send(std::max(10 * rule_.rate_period, absl::Seconds(30)), busy, bulk);
+    if (starts_.size() < first + 2) return 0;
+    return static_cast<double>(starts_.size() - first - 1) / rule_.rate_messages /
+           absl::FDivDuration(starts_.back() - starts_[first], rule_.rate_period);
+  }
+
+  using PermitWant = queue::PermitWant;
+  queue::DestinationLimits rule_;
+  std::vector<std::pair<uint64_t, uint32_t>> running_;
+  std::vector<absl::Duration> starts_;
+};
+
+class RatesOfThreeNodes : public RateOfThreeNodes,
+                          public ::testing::WithParamInterface<const char*> {};
+
+TEST_P(RatesOfThreeNodes, NoPeriodHasMoreAndABacklogGetsNineTenths) {
+  SetRule(GetParam());
+  EXPECT_GE(PartOfTheRate({1, 2, 3}), 0.9);
+  EXPECT_GE(PartOfTheRate({2}), 0.9);
+  EXPECT_GE(PartOfTheRate({3}, {3}), 0.9);
+  Random random(1);
+  for (int i = 0; i < 30; ++i) {
+    std::vector<uint64_t> busy = {1, 2, 3};
+    std::erase_if(busy, [&random](uint64_t) { return random.OneIn(2); });
+    Send(absl::Milliseconds(random.Between(50, 4000)), busy);
+  }
+  EXPECT_LE(MostInAPeriod(), rule_.rate_messages);
+}
+
+INSTANTIATE_TEST_SUITE_P(
+    Rules, RatesOfThreeNodes,
+    ::testing::Values("message_rate: '1/5s'", "message_rate: '1/5s' connections_max: 1",
+                      "message_rate: '1/1s'", "message_rate: '1/1s' connections_max: 1",
+                      "message_rate: '2/1s'", "message_rate: '14/1s'", "message_rate: '40/10s'",
+                      "message_rate: '200/1s'", "message_rate: '1200/10s'"));
+
+TEST_F(RateOfThreeNodes, NodesTakeTurnsAndBulkMailGetsATenth) {
+  SetRule("message_rate: '1/1s'");
+  for (const auto& [node, started] : Send(absl::Seconds(65), {1, 2, 3}))
+    EXPECT_NEAR(started, 20, 2);
+  EXPECT_NEAR(Send(absl::Seconds(105), {1, 2}, {2})[2], 10, 2);
+}
+
+TEST_F(RateOfThreeNodes, ANewCoordinatorLearnsTheLastPeriod) {
+  SetRule("message_rate: '3/20s'");
+  for (const uint64_t leader : {1, 2, 3}) {
+    leader_ = leader;
+    Send(absl::Seconds(17), {1, 2, 3});
+  }
+  EXPECT_EQ(MostInAPeriod(), 3u);
+}
+
+TEST_F(RateOfThreeNodes, ANodeThatGetsNoTicketsUsesItsFloor) {
+  SetRule("message_rate: '30/10s'");
+  cut_ = true;
+  Send(absl::Seconds(15), {2});
+  EXPECT_NEAR(Send(absl::Seconds(30), {2})[2], 28, 1);
+}
 
 TEST_F(ThreeNodes, OneThatIsAloneWithItsWishGetsAllButALittle) {
   Run(absl::Seconds(4), {2});

@@ -1,6 +1,7 @@
 #include "node/outbound/limits/share_holder.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 namespace holdfast::node {
@@ -15,7 +16,18 @@ queue::Allowance ShareHolder::Allowed(const queue::LimitKey& key,
                                       const queue::DestinationLimits& limits) const {
   queue::Allowance allowed = Share(key, limits);
   if (limits.per_address) allowed.connections = limits.concurrency_max;
+  if (GetsTickets(key, limits))
+    allowed.without_tickets = std::floor(FreeOf(limits, voters_).messages);
   return allowed;
+}
+
+bool ShareHolder::GetsTickets(const queue::LimitKey& key,
+                              const queue::DestinationLimits& limits) const {
+  if (voters_ <= 1 || limits.rate_messages == 0 || limits.rate_messages > kTicketRateMax)
+    return false;
+  const auto found = held_.find(key);
+  if (found == held_.end() || IsForgotten(found->second)) return true;
+  return !found->second.lacks_tickets && now_ < found->second.waits_since + options_.floor_after();
 }
 
 queue::Allowance ShareHolder::Share(const queue::LimitKey& key,
@@ -35,13 +47,13 @@ std::optional<ShareAsk> ShareHolder::Ask(const queue::LimitKey& key,
                                          const queue::DestinationLimits& limits,
                                          queue::PermitDemand demand) {
   if (voters_ <= 1) return std::nullopt;
-  if (limits.per_address) demand = {0, {0, demand.wanted.messages}, {0, demand.bulk.messages}};
+  if (limits.per_address) demand.wanted.connections = demand.bulk.connections = demand.open = 0;
   const queue::Allowance free = FreeOf(limits, voters_);
   const auto fits = [&free](const queue::Allowance& one) {
     return one.connections <= free.connections && one.messages <= free.messages;
   };
   auto found = held_.find(key);
-  if (fits(demand.wanted) && demand.open <= free.connections) {
+  if (fits(demand.wanted) && demand.open <= free.connections && !demand.tickets) {
     if (found == held_.end()) return std::nullopt;
     if (now_ >= found->second.until || fits(found->second.share)) {
       held_.erase(found);
@@ -70,6 +82,8 @@ std::optional<ShareAsk> ShareHolder::Ask(const queue::LimitKey& key,
   ask.bulk = {ask.wanted.connections - priority.connections,
               ask.wanted.messages - priority.messages};
   ask.open = demand.open;
+  ask.takes_tickets = GetsTickets(key, limits);
+  ask.tickets = std::move(demand.tickets);
   ask.waits = now_ - found->second.waits_since;
   return ask;
 }
@@ -88,6 +102,7 @@ void ShareHolder::OnGrant(absl::Duration asked, const ShareGrant& grant) {
   held.grant = grant.grant;
   held.share = grant.share;
   held.granted = true;
+  held.lacks_tickets = !grant.tickets;
   held.until = asked + options_.use();
   held.waits_since = asked;
 }

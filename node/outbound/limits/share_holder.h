@@ -57,14 +57,16 @@ class ShareHolder {
     uint64_t term = 0;
     uint64_t grant = 0;
     queue::Allowance share;
-    bool granted = false;  // Ever.
-    int hurried = 0;       // Questions to this coordinator that were wanted soon.
+    bool granted = false;        // Ever.
+    bool lacks_tickets = false;  // The coordinator's build issues none.
+    int hurried = 0;             // Questions to this coordinator that were wanted soon.
     absl::Duration until = -absl::InfiniteDuration();
     absl::Duration asked_at;
     absl::Duration waits_since;  // Since the last ask that was answered, or the first of all.
   };
 
   queue::Allowance Share(const queue::LimitKey& key, const queue::DestinationLimits& limits) const;
+  bool GetsTickets(const queue::LimitKey& key, const queue::DestinationLimits& limits) const;
   bool IsForgotten(const Held& held) const { return now_ >= held.asked_at + options_.lifetime; }
 
   const ShareOptions options_;

@@ -81,7 +81,7 @@ TEST(SharePriorityTest, BulkMailGetsWhatOtherMailLeavesAndATenthAtLeast) {
 
 TEST(ShareAmountsTest, FloorAndFree) {
   EXPECT_EQ(FloorOf(Limits(20, 30), 3), (queue::Allowance{6, 10}));
-  EXPECT_EQ(FreeOf(Limits(20, 30), 3), (queue::Allowance{1, 2.5}));
+  EXPECT_EQ(FreeOf(Limits(20, 30), 3), (queue::Allowance{1, 0.2}));
   EXPECT_EQ(FreeOf(Limits(100), 3).connections, 8);
   EXPECT_EQ(FloorOf(Limits(2), 3).connections, 1);
   EXPECT_EQ(FreeOf(Limits(2), 3).connections, 0);

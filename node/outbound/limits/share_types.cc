@@ -10,6 +10,8 @@ namespace {
 
 // A node uses this part of its floor without asking.
 constexpr double kFreePart = 0.25;
+// What idle nodes leave unused is missing from the rate of a backlog.
+constexpr double kFreeRatePart = 0.02;
 
 }  // namespace
 
@@ -28,7 +30,7 @@ queue::Allowance FreeOf(const queue::DestinationLimits& limits, size_t voters) {
   const queue::Allowance floor = FloorOf(limits, voters);
   const bool enough = LimitOf(limits).connections >= static_cast<double>(voters);
   const double connections = std::max(std::floor(floor.connections * kFreePart), 1.0);
-  return {enough ? connections : 0.0, floor.messages * kFreePart};
+  return {enough ? connections : 0.0, floor.messages * kFreeRatePart};
 }
 
 queue::Allowance Least(const queue::Allowance& one, const queue::Allowance& other) {

@@ -7,8 +7,11 @@
 //   floor   what every node may count on: limit / voters, at least one connection. A node that
 //           hears nothing of a coordinator for long uses that much.
 //   free    what a node uses without asking: a quarter of the floor, at least one connection; no
-//           connection where the limit is smaller than the number of voters.
+//           connection where the limit is smaller than the number of voters. Of a rate, a fiftieth.
 //   share   what it was granted; never less than `free`.
+//
+// A rate of up to kTicketRateMax is kept by tickets (ticket_issuer.h). Its shares apply only to a
+// node that gets none, because its coordinator is unreachable or of an older build.
 //
 // Threads: values and pure functions.
 #pragma once
@@ -17,6 +20,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "base/strong_id.h"
 #include "queue/schedule/attempt_permits.h"
@@ -24,6 +28,9 @@
 #include "queue/schedule/scheduler_types.h"
 
 namespace holdfast::node {
+
+// Above this count, one token for each node fits into the margin of a rate.
+inline constexpr uint32_t kTicketRateMax = 1000;
 
 // Each node goes by its own clock, and no two of them go equally fast: so holders wait longer, and
 // use a grant for less long, than coordinators reckon with. One clock may be a quarter faster than
@@ -61,6 +68,8 @@ struct ShareAsk {
   // For how long it has been asking without an answer. 0.1.0 does not say it.
   std::optional<absl::Duration> waits = {};
   queue::Allowance bulk = {};  // The part of `wanted` that only bulk mail wants.
+  bool takes_tickets = false;
+  std::optional<queue::TicketRequest> tickets = std::nullopt;
 };
 
 struct ShareGrant {
@@ -68,6 +77,8 @@ struct ShareGrant {
   uint64_t term = 0;
   uint64_t grant = 0;
   queue::Allowance share;
+  // When each new ticket becomes valid, from now. Absent: the coordinator's build issues none.
+  std::optional<std::vector<absl::Duration>> tickets = std::nullopt;
 };
 
 // Whole connections; messages in any part.

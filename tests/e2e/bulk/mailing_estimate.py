@@ -11,7 +11,7 @@ import cases
 from cases import expect, expect_equal, wait_until
 
 POLICY = 'destinations { destination: "slow.example" message_rate: "100/1d" }'
-BULK_RATE = 0.9 * 100 / 86400
+BULK_RATE = 0.93 * 100 / 86400
 
 
 def slowest_receiver_decides(world: World) -> None:

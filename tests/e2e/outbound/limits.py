@@ -5,6 +5,7 @@ The receiving server counts its connections, those that are idle too.
   ops/dev run tests/e2e/outbound/limits.py [--only NAME]
 """
 
+import smtplib
 import sys
 
 import cases
@@ -17,7 +18,7 @@ LIMIT = 10
 LIMIT_SEEN = 11  # A tenth more: one may open while another is being closed.
 ANSWER_SECONDS = 0.4
 RATE, RATE_SECONDS = 20, 10
-RATE_SEEN = 24  # A tenth more, and a message that each node may have saved up.
+SPLIT_SECONDS = 5
 
 
 def slow_loads(prefix, nodes):
@@ -107,15 +108,36 @@ def a_rate_holds(world):
     result = world.settle(loads.acknowledged(), prefix)
     times = sorted(copy.at for copy in world.sink.account_parts()[0] if copy.id.startswith(prefix))
     most = max(sum(1 for at in times if start <= at < start + RATE_SECONDS) for start in times)
-    cases.expect(most <= RATE_SEEN, f"{most} messages in {RATE_SECONDS} s, {RATE} allowed")
+    cases.expect(most <= RATE, f"{most} messages in {RATE_SECONDS} s, {RATE} allowed")
     rate = (len(times) - 1) / (times[-1] - times[0]) * RATE_SECONDS
-    cases.expect(rate >= RATE * 0.5, f"no more than {rate:.1f} in {RATE_SECONDS} s, {RATE} allowed")
+    cases.expect(rate >= RATE * 0.9, f"no more than {rate:.1f} in {RATE_SECONDS} s, {RATE} allowed")
     return f"at most {most} in {RATE_SECONDS} s, {rate:.1f} on average; {result.line()}"
+
+
+def each_transaction_counts(world):
+    """With Postfix's rate_delay and recipient_limit. A deferred recipient does not hold up the later ones."""
+    lists = [["defer", "a1", "a2", "a3", "a4", "a5"], ["b0", "b1", "b2"], ["c0"]]
+    for node, names in zip(world.cluster.nodes, lists):
+        with smtplib.SMTP("127.0.0.1", node.smtp_port) as client:
+            client.sendmail("a@shop.test", [f"{name}@split.test" for name in names], "Subject: split\r\n\r\nx\r\n")
+
+    def records():
+        return [one for one in world.sink.records() if one.recipients[0].endswith("@split.test")]
+
+    cases.wait_until(lambda: len(records()) >= 6, 60, lambda: f"six transactions: {records()}")
+    cases.expect_equal(sorted(name.split("@")[0] for one in records()[:6] for name in one.recipients),
+                       sorted(name for names in lists for name in names if name != "defer"), "the recipients")
+    times = [one.at for one in records()[:6]]
+    gaps = [round(later - earlier, 2) for earlier, later in zip(times, times[1:])]
+    cases.expect(min(gaps) >= SPLIT_SECONDS >= 0.9 * sum(gaps) / len(gaps), f"seconds between them: {gaps}")
+    return f"seconds between transactions: {gaps}"
 
 
 def main():
     counter = cases.from_arguments(__doc__)
     rate = f'destinations {{ destination: "rated.test" message_rate: "{RATE}/{RATE_SECONDS}s" }}'
+    rate += (f'destinations {{ destination: "split.test" message_rate: "1/{SPLIT_SECONDS}s" connections_max: 1 '
+             'recipients_per_transaction_max: 2 retry { waits: "1h" } }')
     with cluster_world.started(counter, sink_module.SinkOptions(keep_content=False, late_seconds=ANSWER_SECONDS),
                                in_doubt_wait="2s", connections_per_destination_max=LIMIT, policy_extra=rate) as world:
         world.cluster.wait_spread()
@@ -123,6 +145,7 @@ def main():
         counter.run("one node may use most", one_node_may_use_most, world)
         counter.run("a rate holds", a_rate_holds, world)
         counter.run("the coordinator dies", the_coordinator_dies, world)
+        counter.run("a rate counts each transaction", each_transaction_counts, world)
     return counter.finish()
 
 
