@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <atomic>
 #include <functional>
+#include <limits>
 #include <utility>
 
 #include "base/check.h"
@@ -57,6 +58,9 @@ smtp::Transaction NextTransaction(const AttemptTask& task, std::vector<size_t>* 
     transaction.utf8_headers = false;
   }
   const AttemptRecipient& first = task.recipients[positions->front()];
+  positions->resize(std::min<size_t>(
+      positions->size(),
+      task.policy->DestinationFor(task.destination).recipients_per_transaction_max));
   // A template is rendered with the links of one recipient.
   if (task.templated != nullptr) positions->resize(1);
   if (NeedsOwnTransaction(first)) {
@@ -243,8 +247,8 @@ boost::asio::awaitable<AttemptReport> AttemptConversation::Run() {
 absl::StatusOr<smtp::ConnectionOptions> AttemptConversation::MakeConnectionOptions() const {
   HOLDFAST_ASSIGN_OR_RETURN(smtp::ConnectionOptions options,
                             runner_.OptionsFor(route_, task_->source.get()));
-  options.core.recipients_max =
-      task_->policy->DestinationFor(task_->destination).recipients_per_transaction_max;
+  // NextTransaction() applies the destination's limit: the connection may serve other destinations.
+  options.core.recipients_max = std::numeric_limits<uint32_t>::max();
   options.core.messages_max = task_->slot.messages_max;
   options.stop = stop_;
   options.transcript = transcript_;

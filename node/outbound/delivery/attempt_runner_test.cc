@@ -242,6 +242,15 @@ TEST_F(AttemptRunnerTest, UnderARateAnAttemptHasOneTransaction) {
   EXPECT_FALSE(report.not_sent);
 }
 
+TEST_F(AttemptRunnerTest, AKeptConnectionHasTheRecipientLimitOfItsNextMessage) {
+  Serve(
+      {kHello + Takes("b@one.test") + Takes("c@one.test") + Takes("d@one.test") + Script{"quiet"}});
+  const std::string one_recipient = std::exchange(policy_, "");
+  Attempt({"b@one.test"});
+  policy_ = one_recipient;
+  EXPECT_EQ(Attempt({"c@one.test", "d@one.test"}).outcomes.at(1).outcome, OutcomeClass::kDelivered);
+}
+
 TEST_F(AttemptRunnerTest, ALearnedLimitOfMessagesAppliesToAKeptConnection) {
   const Script bye = {"C: QUIT", "S: 221 bye"};
   Serve({kHello + Takes("b@one.test") + bye, kHello + Takes("c@one.test") + bye});
