@@ -552,7 +552,12 @@ PermitWait AttemptPermits::WaitAt(const LimitKey& key, const DestinationLimits& 
   const Allowance allowance = allowance_for_(key, limits);
   if (entry->busy + 1 > ConnectionsAt(*entry, limits, allowance)) {
     const bool is_probed = !limits.backoff.has_others && entry->health.IsProbed(options_.health);
-    return {is_probed ? Why::kProbe : Why::kConnections, now_, entry->health.why()};
+    PermitWait wait{is_probed ? Why::kProbe : Why::kConnections, now_, entry->health.why()};
+    if (!is_probed && entry->busy + 1 > allowance.connections) {
+      wait.answer.clear();
+      wait.connections_max = limits.concurrency_max;
+    }
+    return wait;
   }
   if (limits.rate_messages == 0) return {};
   // A node gets tickets only while its mail waits, and uses each token at once while it does.

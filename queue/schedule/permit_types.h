@@ -84,8 +84,9 @@ struct PermitWait {
     kPaused,  // By an operator. Permits know nothing of it.
   };
   Why why = Why::kNothing;
-  absl::Duration until;  // Since boot; with kBackoff, kRate and kPaused. Infinite: unknown.
-  std::string answer;    // What the last attempt heard, if that is why.
+  absl::Duration until;          // Since boot; with kBackoff, kRate and kPaused. Infinite: unknown.
+  std::string answer;            // What the last attempt heard, if that is why.
+  uint32_t connections_max = 0;  // With kConnections: the policy's limit, if that is why.
 };
 
 // A connection that was left open and is one too many since the allowance shrank.

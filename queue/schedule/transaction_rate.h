@@ -57,7 +57,7 @@ class TransactionRate {
 
   absl::Duration now_ = -absl::InfiniteDuration();
   absl::Duration period_;
-  double share_ = 0;  // What the bucket gets of each period.
+  double share_ = 0;         // What the bucket gets of each period.
   bool has_bucket_ = false;  // False: it only counts the debt.
   double bucket_ = 0;
   bool needs_tickets_ = false;

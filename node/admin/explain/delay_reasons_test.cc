@@ -99,6 +99,7 @@ TEST_F(HeldUpTest, ALimitThatIsFullyUsedHoldsUpNothingByItself) {
   EXPECT_FALSE(HoldsUpAnything(shares_.Views(10)[0]));
   EXPECT_FALSE(Begin("a.test", 2));
   EXPECT_TRUE(HoldsUpAnything(shares_.Views(10)[0]));
+  EXPECT_EQ(Held("a.test", 2), "the connection limit of a.test (destinations.connections_max: 1)");
 }
 
 }  // namespace

@@ -71,13 +71,17 @@ ReceiverOutlook OutlookOf(const ReceiverBacklog& one, const MailingBacklog& all)
   const bool by_receiver = one.limit >= Pace::RECEIVER_CONNECTIONS;
   if (one.limit == Pace::PAUSED) return {0, "pause", "", 0, true};
   if (by_receiver && outlook.rate < kStalledRate) return {0, "receiver", "", 0, true};
-  if (!by_receiver && HasReachedRate(one.rate, one.rate_max)) {
+  // A measured rate is too low at first, but the nodes know what their mail waits for.
+  const bool by_stream = one.waits_for_setting == "streams.message_rate";
+  const bool by_own_rate = one.rate_max > 0 && one.waits_for_setting == one.setting;
+  if (by_own_rate || (!by_receiver && !by_stream && HasReachedRate(one.rate, one.rate_max))) {
     const double rate = RateWithin(outlook.rate, one.rate_max);
     return {rate, "setting", one.setting, rate > 0 ? one.waiting / rate : 0};
   }
-  if (by_receiver) {
+  if (by_receiver && !by_stream) {
     outlook.limited_by = "receiver";
-  } else if (HasReachedRate(all.rate, all.stream_rate_max)) {
+  } else if (by_stream ||
+             (one.waits_for_setting.empty() && HasReachedRate(all.rate, all.stream_rate_max))) {
     return {outlook.rate, "setting", "streams.message_rate"};
   } else if (one.limit == Pace::CONNECTIONS_SETTING) {
     outlook = {outlook.rate, "setting", "connections_max"};

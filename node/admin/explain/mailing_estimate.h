@@ -24,6 +24,7 @@ struct ReceiverBacklog {
   // If all source addresses are warming up: their daily allowance now and after each increase.
   std::vector<double> warm_up = {};
   double sent_today = 0;
+  std::string waits_for_setting = {};  // See admin::Delay::setting.
 };
 
 struct MailingBacklog {

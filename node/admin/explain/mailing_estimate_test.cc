@@ -59,6 +59,12 @@ TEST_F(MailingEstimateTest, AllReceiversShareTheRateOfTheStream) {
   EXPECT_EQ(Estimate().receivers(1).setting(), "streams.message_rate");
 }
 
+TEST_F(MailingEstimateTest, AWaitForTheStreamNeedsNoMeasurement) {
+  backlog_.stream_rate_max = 1000;
+  backlog_.receivers[0].waits_for_setting = "streams.message_rate";
+  EXPECT_EQ(Estimate().receivers(0).setting(), "streams.message_rate");
+}
+
 TEST_F(MailingEstimateTest, WarmUpGrowsEachDay) {
   backlog_.receivers[1].warm_up = {200, 400, 800};
   EXPECT_EQ(Seconds(), (48 + 11) * 3600);

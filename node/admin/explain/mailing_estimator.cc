@@ -1,6 +1,8 @@
 #include "node/admin/explain/mailing_estimator.h"
 
 #include <algorithm>
+#include <cmath>
+#include <limits>
 #include <memory>
 #include <set>
 #include <utility>
@@ -21,12 +23,14 @@ constexpr absl::Duration kEstimateLifetime = absl::Seconds(2);
 constexpr absl::Duration kMailingRateWindow = absl::Seconds(15);
 constexpr absl::Duration kCountsAsDueWithin = absl::Seconds(10);
 constexpr size_t kLargestDomainsRead = 24;
+constexpr size_t kDeferredRowsRead = 10'000;
 constexpr size_t kWarmingReceiversRead = 10;
 constexpr uint32_t kWarmUpStepsRead = 365;
 
 struct BacklogSample {
   std::map<std::string, double> due;  // By destination.
   double deferred = 0;
+  std::map<std::string, uint64_t> deferred_at;  // As in MailingOutlook.
 };
 
 queue::rows::SubqueueRow SubqueueRowAt(const queue::TablesReader& reader, const std::string& key) {
@@ -68,6 +72,27 @@ void SampleGroupBacklog(const queue::TablesReader& reader, const queue::Subqueue
     sample->due[name] += rest / static_cast<double>(others.size());
 }
 
+// A destination's row tells only when its first unit is due.
+void CountDeferredUnits(const std::vector<const queue::TablesReader*>& readers,
+                        const queue::Subqueue& subqueue, const queue::rows::MailingStatsRow& stats,
+                        absl::Time now, BacklogSample* sample) {
+  size_t rows_left = kDeferredRowsRead;
+  for (const queue::rows::ReceiverCounts& one : stats.receivers()) {
+    if (one.last_deferral().empty() || !sample->due.contains(one.domain())) continue;
+    const queue::KeyRange range = queue::ReadyRange(subqueue, one.domain(), absl::ToUnixMicros(now),
+                                                    std::numeric_limits<int64_t>::max());
+    uint64_t count = 0;
+    for (const queue::TablesReader* const reader : readers) {
+      const auto end = reader->Scan(range.from, range.to, rows_left,
+                                    [](std::string_view, std::string_view) { return true; });
+      if (!end.complete || end.rows >= rows_left) return;
+      rows_left -= end.rows;
+      count += end.rows;
+    }
+    sample->deferred_at[one.domain()] = count;
+  }
+}
+
 BacklogSample SampleBacklog(const NodeEnv& env, const queue::MailingStatus& status) {
   queue::Subqueue subqueue = queue::SubqueueOf(status.definition.envelope());
   subqueue.mailing = status.definition.id();
@@ -91,6 +116,7 @@ BacklogSample SampleBacklog(const NodeEnv& env, const queue::MailingStatus& stat
     const size_t rows_max = (kPaceDestinationsMax - kLargestDomainsRead) / active.size();
     SampleGroupBacklog(*reader, subqueue, largest, rows_max, due_us, &sample);
   }
+  if (!active.empty()) CountDeferredUnits(active, subqueue, status.stats, env.clock.Now(), &sample);
   return sample;
 }
 
@@ -149,7 +175,11 @@ std::vector<GroupedBacklog> GroupByReceiver(const PolicySnapshot& policy,
     group.backlog.name = is_alone ? destination : known.receiver();
     group.backlog.waiting += waiting;
     group.backlog.limit = std::max(group.backlog.limit, limit);
-    if (is_alone) LowerRateMax(rate_max, "destinations.message_rate", &group.backlog);
+    if (const WaitText wait = paces.LimitAt(index); !wait.delay.setting().empty()) {
+      group.backlog.waits_for_setting = wait.delay.setting();
+    }
+    if (is_alone || group.backlog.waits_for_setting == "destinations.message_rate")
+      LowerRateMax(rate_max, "destinations.message_rate", &group.backlog);
     for (const auto& [id, answer] : paces.by_node) {
       group.rates[id] = std::max(group.rates[id], answer.paces(index).delivery_rate());
     }
@@ -164,6 +194,32 @@ std::vector<GroupedBacklog> GroupByReceiver(const PolicySnapshot& policy,
     return a.backlog.waiting > b.backlog.waiting;
   });
   return groups;
+}
+
+// Without the receivers' replies, which may concern another user's mail.
+std::map<std::string, uint64_t> DueMailByLimit(const queue::rows::MailingStatsRow& stats,
+                                               const BacklogSample& sample,
+                                               const ClusterPaces& paces) {
+  std::map<std::string, double> due = sample.due;
+  // Unlike the sample, these counts are exact.
+  for (const queue::rows::ReceiverCounts& one : stats.receivers()) {
+    const auto found = due.find(one.domain());
+    if (found != due.end()) found->second = static_cast<double>(one.counts().waiting());
+  }
+  std::map<std::string, uint64_t> limited;
+  int index = 0;
+  for (const auto& [destination, waiting] : due) {
+    WaitText wait = paces.LimitAt(index++);
+    const auto deferred = sample.deferred_at.find(destination);
+    const int64_t count =
+        std::llround(waiting) -
+        static_cast<int64_t>(deferred == sample.deferred_at.end() ? 0 : deferred->second);
+    if (wait.text.empty() || count <= 0) continue;
+    const size_t reply = wait.waits_for.rfind(": " + wait.delay.reason());
+    limited[wait.delay.reason().empty() ? wait.waits_for : wait.waits_for.substr(0, reply)] +=
+        static_cast<uint64_t>(count);
+  }
+  return limited;
 }
 
 double RateOfAllReceivers(const ClusterPaces& paces) {
@@ -215,8 +271,8 @@ void AddWarmUpAllowances(const NodeEnv& env, const std::vector<SourceSelector::C
   group->backlog.warm_up = std::move(daily);
 }
 
-std::optional<admin::MailingEstimate> GatherEstimate(const MailingEstimator::Parts& parts,
-                                                     const queue::MailingStatus& status) {
+std::optional<MailingOutlook> GatherEstimate(const MailingEstimator::Parts& parts,
+                                             const queue::MailingStatus& status) {
   const command::Envelope& envelope = status.definition.envelope();
   const BacklogSample sample = SampleBacklog(parts, status);
   peer_call::Pace question;
@@ -250,13 +306,13 @@ std::optional<admin::MailingEstimate> GatherEstimate(const MailingEstimator::Par
     }
     backlog.receivers.push_back(std::move(group.backlog));
   }
-  return EstimateMailing(std::move(backlog), parts.clock.Now());
+  return MailingOutlook{EstimateMailing(std::move(backlog), parts.clock.Now()),
+                        DueMailByLimit(status.stats, sample, paces), sample.deferred_at};
 }
 
 }  // namespace
 
-std::optional<admin::MailingEstimate> MailingEstimator::Estimate(
-    const queue::MailingStatus& status) {
+std::optional<MailingOutlook> MailingEstimator::Estimate(const queue::MailingStatus& status) {
   const absl::Duration now = parts_.clock.SinceBoot();
   {
     MutexLock lock(mutex_);
@@ -264,7 +320,7 @@ std::optional<admin::MailingEstimate> MailingEstimator::Estimate(
     const auto found = cache_.find(status.definition.id());
     if (found != cache_.end()) return found->second.estimate;
   }
-  std::optional<admin::MailingEstimate> estimate = GatherEstimate(parts_, status);
+  std::optional<MailingOutlook> estimate = GatherEstimate(parts_, status);
   MutexLock lock(mutex_);
   cache_[status.definition.id()] = Cached{now + kEstimateLifetime, estimate};
   return estimate;

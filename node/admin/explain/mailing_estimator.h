@@ -15,8 +15,8 @@
 #include <string>
 
 #include "base/mutex.h"
+#include "node/bulk/mailing/mailing_views.h"
 #include "node/replication/env/node_env.h"
-#include "proto/mailing.pb.h"
 #include "queue/state/mailing_status.h"
 
 namespace holdfast::node {
@@ -33,12 +33,12 @@ class MailingEstimator {
   explicit MailingEstimator(const Parts& parts) : parts_(parts) {}
 
   // nullopt if a running node has not told its rates.
-  std::optional<admin::MailingEstimate> Estimate(const queue::MailingStatus& status);
+  std::optional<MailingOutlook> Estimate(const queue::MailingStatus& status);
 
  private:
   struct Cached {
     absl::Duration until;
-    std::optional<admin::MailingEstimate> estimate;
+    std::optional<MailingOutlook> estimate;
   };
 
   const Parts parts_;

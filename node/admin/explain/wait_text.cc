@@ -20,7 +20,37 @@ WaitText Make(const std::string& what, std::optional<absl::Time> until, std::str
   return {format("waits for {}{}{}", what, time, because), what + because, until};
 }
 
-WaitText WordsOf(const std::string& name, const queue::PermitWait& wait,
+// Empty unless the wait is for a limit of the policy.
+std::string SettingOfWait(const queue::LimitKey& key, const queue::PermitWait& wait) {
+  const std::string_view rules = key.is_next_hop() ? "next_hops"
+                                 : key.is_stream() ? "streams"
+                                                   : "destinations";
+  if (wait.connections_max > 0) return format("{}.connections_max", rules);
+  const bool is_rate = wait.why == queue::PermitWait::Why::kRate && wait.answer.empty();
+  return is_rate ? format("{}.message_rate", rules) : "";
+}
+
+std::string AdviceOfWait(const queue::LimitKey& key, const queue::PermitWait& wait) {
+  using Why = queue::PermitWait::Why;
+  if (key.is_stream() && wait.why == Why::kRate) {
+    return format("the limit is message_rate of the stream {} in the policy", key.name());
+  }
+  if (key.is_stream() && wait.why == Why::kBackoff) {
+    return "`holdfast pool list` shows the source addresses and their limits";
+  }
+  if (wait.connections_max > 0) {
+    return format(
+        "raise connections_max in a `{}` rule of the policy, or its default "
+        "limits.connections_per_{}_max",
+        key.is_next_hop() ? "next_hops" : "destinations",
+        key.is_next_hop() ? "next_hop" : "destination");
+  }
+  if (wait.why == Why::kRate && wait.answer.empty())
+    return "the limit is message_rate in the policy";
+  return wait.why == Why::kRate || wait.why == Why::kConnections ? kAdaptiveLimitAdvice : "";
+}
+
+WaitText WordsOf(const std::string& name, const std::string& setting, const queue::PermitWait& wait,
                  std::optional<absl::Time> until) {
   using Why = queue::PermitWait::Why;
   switch (wait.why) {
@@ -35,6 +65,11 @@ WaitText WordsOf(const std::string& name, const queue::PermitWait& wait,
     case Why::kRate:
       return Make("the rate limit of " + name, until, wait.answer);
     case Why::kConnections:
+      if (wait.connections_max > 0) {
+        return Make(
+            format("the connection limit of {} ({}: {})", name, setting, wait.connections_max),
+            std::nullopt, "");
+      }
       return Make(format("the connection limit of {}{}", name,
                          wait.answer.empty() ? "" : ", which asked for fewer connections"),
                   std::nullopt, wait.answer);
@@ -57,8 +92,11 @@ WaitText TextOf(const queue::LimitKey& key, const queue::PermitWait& wait, absl:
   if (wait.why == queue::PermitWait::Why::kNothing) return {};
   const std::string_view kind = key.is_next_hop() ? "next hop " : key.is_stream() ? "stream " : "";
   const std::string name = format("{}{}", kind, key.name());
-  WaitText text = WordsOf(name, wait, NextWholeSecond(now + (wait.until - since_boot)));
+  const std::string setting = SettingOfWait(key, wait);
+  WaitText text = WordsOf(name, setting, wait, NextWholeSecond(now + (wait.until - since_boot)));
   text.delay.set_kind(DelayKindOf(key, wait.why));
+  text.advice = AdviceOfWait(key, wait);
+  text.delay.set_setting(setting);
   text.delay.set_subject(name);
   text.delay.set_reason(wait.answer);
   text.delay.set_of_stream(key.is_stream());

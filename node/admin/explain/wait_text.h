@@ -15,6 +15,9 @@
 
 namespace holdfast::node {
 
+inline constexpr const char* kAdaptiveLimitAdvice =
+    "the limit adapts to the receiver, and rises as mail is accepted";
+
 struct WaitText {
   // "waits for next hop smtp.test:587 until 2027-01-15T08:01:00Z: 451 4.4.1 refused". Empty if
   // nothing delays it.
@@ -24,6 +27,7 @@ struct WaitText {
   // When attempts resume, if that is known. Rounded up to a whole second.
   std::optional<absl::Time> until;
   admin::Delay delay = {};  // The same for programs.
+  std::string advice = {};  // For a limit: what changes it.
 
   // Whether this delays mail beyond `due`.
   bool HoldsUp(absl::Time due, absl::Time now) const {

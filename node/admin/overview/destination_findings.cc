@@ -279,6 +279,9 @@ const std::string& CauseOf(const Judged& one) {
   if (one.outage != nullptr && !one.outage->is_general) return one.outage->cause->text;
   if (one.verdict.trouble == Trouble::kRefuses) return facts.bounce;
   if (facts.waiting == 0) return facts.bounce.empty() ? facts.deferral.text : facts.bounce;
+  // While mail flows, a deferral concerns only a few of the recipients.
+  const bool flows = one.verdict.trouble != Trouble::kStuck || facts.deferral.text.empty();
+  if (!facts.limit.empty() && flows && !facts.login_refused) return facts.limit;
   return facts.login_refused || facts.deferral.text.empty() ? facts.held_up : facts.deferral.text;
 }
 
@@ -397,6 +400,8 @@ void Fill(const Judged& one, absl::Time now, admin::DestinationLook* look) {
   look->set_deferred(facts.hour.deferred);
   look->set_bounced(facts.hour.bounced);
   look->set_last_answer(CauseOf(one));
+  look->set_limit(facts.limit);
+  look->set_limit_advice(facts.limit_advice);
   if (const auto* const known = MeaningAt(facts, CauseOf(one)).explanation) {
     look->set_meaning(std::string(known->meaning));
   }

@@ -32,8 +32,10 @@ struct DestinationFacts {
   std::string next_hop;                          // See NextHopName(); may be empty.
   bool by_mx = false;                            // Its route leads to its own MX hosts.
   std::string held_up;                           // See WaitText::waits_for.
-  bool login_refused = false;                    // `held_up` says why; reported separately.
-  bool primary_is_down = false;                  // Of a hosted domain; reported separately.
+  std::string limit = {};  // The same, if due mail waits for a limit on any node.
+  std::string limit_advice = {};
+  bool login_refused = false;    // `held_up` says why; reported separately.
+  bool primary_is_down = false;  // Of a hosted domain; reported separately.
   absl::Time paused_until = absl::InfinitePast();
   std::string pause_reason;
   bool pause_is_tested = false;

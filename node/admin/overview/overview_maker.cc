@@ -16,6 +16,7 @@
 #include "node/admin/core/record_problems.h"
 #include "node/admin/core/utf8_sanitizer.h"
 #include "node/admin/explain/delay_reasons.h"
+#include "node/admin/explain/delivery_pace.h"
 #include "node/admin/overview/cluster_summary.h"
 #include "node/admin/overview/primary_findings.h"
 #include "node/admin/overview/standing_concerns.h"
@@ -167,6 +168,22 @@ std::vector<DestinationFacts> OverviewMaker::Destinations(const QueueByDestinati
     add_queue(one, &facts);
   }
   return all;
+}
+
+void OverviewMaker::AskForLimits(std::vector<DestinationFacts>* all, absl::Time now) const {
+  std::vector<std::string> names;
+  for (const size_t place : WorstDestinations(*all, now, kAskedAboutMax)) {
+    if (all->at(place).waiting > 0) names.push_back(all->at(place).name);
+  }
+  if (names.empty()) return;
+  const std::map<std::string, QueuedLimit> limits =
+      LimitsOfQueuedMail(parts_, parts_.queues.shares(), names, kReasonsWaitMax);
+  for (DestinationFacts& one : *all) {
+    const auto found = limits.find(one.name);
+    if (found == limits.end()) continue;
+    one.limit = found->second.wait.waits_for;
+    one.limit_advice = found->second.wait.advice;
+  }
 }
 
 void OverviewMaker::AskAbout(std::vector<DestinationFacts>* all, absl::Time now) const {
@@ -349,6 +366,7 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestina
   std::vector<DestinationFacts> destinations = Destinations(queue, logins, now);
   SummarizeHosted(now, &destinations, &response);
   AskAbout(&destinations, now);
+  AskForLimits(&destinations, now);
   admin::OverviewResponse pauses;
   SummarizePauses(now, &destinations, &pauses);
   const absl::Time complete_since = parts_.figures.Ask(

@@ -75,6 +75,8 @@ class OverviewMaker {
   // For the destinations that are listed first and have no deferral in the statistics: reads one
   // from the queue, and asks what delays them on this node.
   void AskAbout(std::vector<DestinationFacts>* all, absl::Time now) const;
+  // Asks all nodes which limits delay the due mail of the destinations that are listed first.
+  void AskForLimits(std::vector<DestinationFacts>* all, absl::Time now) const;
 
   const Parts parts_;
   absl::Duration without_leader_ = absl::InfiniteDuration();  // Since when a group has none.

@@ -38,8 +38,6 @@ struct Limits {
   std::vector<LimitUsage> places;  // The destination, then the next hop if it is known.
   WaitText wait;
   queue::PermitWait::Why why = queue::PermitWait::Why::kNothing;
-  std::string waits_at;
-  bool waits_for_stream = false;
   Remedy resume = {"action list"};
 };
 
@@ -52,8 +50,6 @@ Limits LookUp(ShareExchange& shares, const PolicySnapshot& policy, const std::st
   const ShareExchange::Waiting waiting = shares.WaitOf(destination, mailer);
   found.wait = TextOf(waiting.key, waiting.wait, clock.Now(), clock.SinceBoot());
   found.why = waiting.wait.why;
-  found.waits_at = std::string(waiting.key.name());
-  found.waits_for_stream = waiting.key.is_stream();
   if (const Pause* const pause =
           PauseOf(policy, shares.next_hops(), destination, mailer, clock.Now())) {
     found.resume = pause->mail.Resume();
@@ -114,38 +110,21 @@ void AddFallbackLine(const PolicySnapshot& policy, const ExplainQuestion& questi
 
 std::string AdviceFor(const Limits& found) {
   using Why = queue::PermitWait::Why;
-  if (found.waits_for_stream && found.why == Why::kRate) {
-    return format("the limit is message_rate of the stream {} in the policy", found.waits_at);
-  }
-  if (found.waits_for_stream && found.why == Why::kBackoff) {
-    return "`holdfast pool list` shows the source addresses and their limits";
-  }
-  const bool is_limit = found.why == Why::kRate || found.why == Why::kConnections;
-  if (is_limit && !found.wait.delay.reason().empty()) return kAdaptiveLimitAdvice;
-  switch (found.why) {
-    case Why::kPaused:
-      return format("run `{}` to end the pause", found.resume.Command());
-    case Why::kRate:
-      return "the limit is message_rate in the policy";
-    case Why::kConnections:
-      return "the limit is connections_max in the policy";
-    case Why::kBackoff:
-    case Why::kProbe:
-      return "it is retried automatically; `holdfast explain --test-route` tests the connection";
-    case Why::kNothing:
-      break;
-  }
-  return "";
+  if (found.why == Why::kNothing || !found.wait.advice.empty()) return found.wait.advice;
+  if (found.why == Why::kPaused) return format("run `{}` to end the pause", found.resume.Command());
+  return "it is retried automatically; `holdfast explain --test-route` tests the connection";
 }
 
 // Adds the adaptive limits of all nodes. If the mail would not wait here, sets `wait` and `advice`
-// to the limit that it waits for elsewhere, or else adds the limit that only bulk mail waits for.
+// to the limit that it waits for elsewhere, or else adds the limit that only a stream's mail waits for.
 void AddClusterLimits(const RouteExplainer::Parts& parts, const ExplainQuestion& question,
                       admin::ExplainResponse* response, WaitText* wait, std::string* advice) {
   peer_call::Pace asked;
   asked.add_destinations(question.destination);
   if (question.sender || !question.user.empty()) asked.set_sender(question.sender.value_or(""));
   asked.set_user(question.user);
+  asked.set_stream(question.subqueue.stream);
+  asked.set_bulk(question.subqueue.bulk);
   const ClusterPaces paces = AskPaces(parts, parts.queues.shares(), asked);
   for (const auto& [id, answer] : paces.by_node) {
     const peer_call::DestinationPace& pace = answer.paces(0);
@@ -160,16 +139,14 @@ void AddClusterLimits(const RouteExplainer::Parts& parts, const ExplainQuestion&
     *advice = pace.advice();
   }
   if (!paces.is_complete) AddLine("note", "not all nodes have reported their limits", "", response);
-  if (!wait->text.empty() || !paces.is_complete) return;
-  asked.set_sender(question.sender.value_or(""));
-  asked.set_stream(std::string(kBulkStream));
-  asked.set_bulk(true);
-  const ClusterPaces bulk = AskPaces(parts, parts.queues.shares(), asked);
-  for (const auto& [id, answer] : bulk.by_node) {
-    const peer_call::DestinationPace& pace = answer.paces(0);
-    if (pace.wait().empty()) continue;
-    return AddLine("bulk mail", format("on node {}, {}", id.value(), pace.wait()), pace.advice(),
-                   response);
+  if (!paces.is_complete) return;
+  for (const auto& [destination, queued] : LimitsOfQueuedMail(
+           parts, parts.queues.shares(), {question.destination}, kLimitsWaitMax / 2)) {
+    if (queued.subqueue.is_default()) continue;
+    if (!wait->text.empty() && (wait->delay.of_stream() || !queued.wait.delay.of_stream()))
+      continue;
+    AddLine(queued.subqueue.bulk ? "bulk mail" : "queued mail", queued.wait.text,
+            queued.wait.advice, response);
   }
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "base/clock.h"
+#include "node/bulk/mailing/mailing_views.h"
 #include "node/inbound/quota/sender_rate_limiter.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
@@ -35,8 +36,7 @@ struct MailingParts : NodeEnv {
   std::function<std::string()> next_queue_id;
   std::function<bool()> no_member_has_api = [] { return false; };  // True only if it is certain.
   // May block briefly. May be null.
-  std::function<std::optional<admin::MailingEstimate>(const queue::MailingStatus&)> estimate =
-      nullptr;
+  std::function<std::optional<MailingOutlook>(const queue::MailingStatus&)> estimate = nullptr;
 };
 
 }  // namespace holdfast::node

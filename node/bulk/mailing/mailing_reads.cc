@@ -75,11 +75,13 @@ absl::Status VisitMailings(
   return absl::OkStatus();
 }
 
-admin::Mailing DetailsOfMailing(const MailingParts& parts, const queue::MailingStatus& status) {
+admin::Mailing DetailsOfMailing(const MailingParts& parts, const queue::MailingStatus& status,
+                                const std::optional<MailingOutlook>& outlook = std::nullopt) {
   const command::Envelope& envelope = status.definition.envelope();
   const absl::Time now = parts.clock.Now();
   const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
   MailingRestraints restraints;
+  restraints.outlook = outlook;
   const StreamSettings* const stream = FindStream(policy->settings(), envelope.stream());
   if (stream != nullptr && stream->message_rate) {
     restraints.stream_rate = format("{} messages in {}", stream->message_rate->count,
@@ -144,8 +146,10 @@ absl::Status Mailings::Get(const MailingCaller& caller, const admin::GetMailingR
         "this node reaches no leader, and without a quorum no mail is sent; see `holdfast "
         "overview`");
   } else if (is_sending && !request.id().empty() && parts_->estimate) {
-    if (auto estimate = parts_->estimate(status))
-      *mailing.mutable_estimate() = *std::move(estimate);
+    if (const std::optional<MailingOutlook> outlook = parts_->estimate(status)) {
+      mailing = DetailsOfMailing(*parts_, store_->WithCampaignPause(status), outlook);
+      *mailing.mutable_estimate() = outlook->estimate;
+    }
   }
   return absl::OkStatus();
 }

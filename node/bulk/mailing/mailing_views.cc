@@ -92,15 +92,28 @@ void AddMailingProgress(const queue::rows::MailingStatsRow& stats, absl::Time no
 }
 
 void AddMailingDelays(const MailingRestraints& restraints, admin::Mailing* mailing) {
+  const MailingOutlook outlook = restraints.outlook.value_or(MailingOutlook());
+  std::multimap<uint64_t, std::string, std::greater<>> reasons;
+  for (const auto& [limit, count] : outlook.limited) {
+    reasons.emplace(count, format("{} {} for {}", count, count == 1 ? "waits" : "wait", limit));
+  }
   for (const admin::MailingReceiver& one : mailing->receivers()) {
-    if (one.waiting() == 0 || mailing->waiting_reasons_size() == kDelayedReceiversShown) continue;
     const bool is_named = !one.destination().empty();
     const std::string pause =
         is_named && restraints.pause_of ? restraints.pause_of(one.destination()) : "";
-    if (pause.empty() && one.last_deferral().empty()) continue;
-    mailing->add_waiting_reasons(
-        format("{} for {}: {}", one.waiting(), is_named ? one.destination() : "other destinations",
+    if (one.waiting() == 0 || (pause.empty() && one.last_deferral().empty())) continue;
+    const auto deferred = outlook.deferred.find(one.destination());
+    const uint64_t count =
+        pause.empty() && deferred != outlook.deferred.end() ? deferred->second : one.waiting();
+    if (count == 0) continue;
+    reasons.emplace(
+        count,
+        format("{} for {}: {}", count, is_named ? one.destination() : "other destinations",
                pause.empty() ? format("the last deferral was: {}", one.last_deferral()) : pause));
+  }
+  for (const auto& [count, reason] : reasons) {
+    if (mailing->waiting_reasons_size() < kDelayedReceiversShown)
+      mailing->add_waiting_reasons(reason);
   }
   if (!restraints.stream_rate.empty()) {
     mailing->add_waiting_reasons(

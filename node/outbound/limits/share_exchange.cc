@@ -30,6 +30,15 @@ std::vector<NodeId> VotersOf(const raft::GroupStatus& group) {
   return voters;
 }
 
+// The scheduler's limit may be a sum over source addresses, or lowered for a returning primary.
+queue::PermitWait AsConfigured(const PolicySnapshot& policy, const queue::LimitKey& key,
+                               queue::PermitWait wait) {
+  if (wait.connections_max == 0) return wait;
+  const uint32_t configured = LimitsOf(policy, key).concurrency_max;
+  wait.connections_max = wait.connections_max >= configured ? configured : 0;
+  return wait;
+}
+
 }  // namespace
 
 ShareExchange::ShareExchange(Parts parts, const Options& options)
@@ -250,6 +259,9 @@ void ShareExchange::AddReceiverViews(std::vector<View>* views) const {
                     : state.limited_by == LimitedBy::kRate ? Why::kRate
                                                            : Why::kConnections;
     view.wait = {why, std::max(state.next_probe, permits_.now()), state.reply};
+    if (state.limited_by == LimitedBy::kCeiling && state.has_ceiling) {
+      view.wait = {why, permits_.now(), "", LimitsOf(*policy, key).concurrency_max};
+    }
   }
 }
 
@@ -261,7 +273,7 @@ std::vector<ShareExchange::View> ShareExchange::Views(size_t max) {
                             const queue::PermitDemand& demand) {
     if (key.is_stream()) return;
     views.push_back({key, limits, holder_.Allowed(key, limits), demand, permits_.in_use(key),
-                     permits_.WaitAt(key, limits)});
+                     AsConfigured(*parts_.policy.Current(), key, permits_.WaitAt(key, limits))});
     if (!limits.per_address) return;
     views.back().limits.concurrency_max /= std::max(next_hops_.source_addresses(), 1u);
     views.back().allowed.connections = views.back().limits.concurrency_max;
@@ -279,10 +291,16 @@ std::vector<ShareExchange::View> ShareExchange::Views(size_t max) {
 
 ShareExchange::Waiting ShareExchange::WaitOf(std::string_view destination,
                                              const queue::Originator* originator) {
+  using Why = queue::PermitWait::Why;
   Waiting waiting = PlaceWaitOf(destination, originator);
+  waiting.wait = AsConfigured(*parts_.policy.Current(), waiting.key, std::move(waiting.wait));
   if (originator == nullptr || originator->subqueue.is_default()) return waiting;
-  if (waiting.wait.why != queue::PermitWait::Why::kNothing) return waiting;
-  return StreamWaitOf(destination, *originator);
+  if (waiting.wait.why == Why::kNothing) return StreamWaitOf(destination, *originator);
+  // Mail that waits for its stream's rate does not ask for a connection, and may have no share.
+  if (waiting.wait.why != Why::kConnections) return waiting;
+  const Waiting of_stream = StreamWaitOf(destination, *originator);
+  return permits_.HasWaiters(of_stream.key) && of_stream.wait.why == Why::kRate ? of_stream
+                                                                                : waiting;
 }
 
 ShareExchange::Waiting ShareExchange::StreamWaitOf(std::string_view destination,
@@ -339,8 +357,15 @@ ShareExchange::Waiting ShareExchange::PlaceWaitOf(std::string_view destination,
   const std::optional<queue::Receiver> receiver =
       next_hops_.ReceiverOf(*policy, route, destination);
   if (!receiver || waiting.wait.why != queue::PermitWait::Why::kNothing) return waiting;
-  return {waiting.key, permits_.receivers().WaitAt(
-                           receiver->id, originator == nullptr ? "" : originator->subqueue.stream)};
+  waiting.wait = permits_.receivers().WaitAt(
+      receiver->id, originator == nullptr ? "" : originator->subqueue.stream);
+  if (waiting.wait.why != queue::PermitWait::Why::kConnections) return waiting;
+  for (const queue::ReceiverState& state : permits_.receivers().States(receiver->id)) {
+    if (state.has_ceiling && state.limited_by == queue::ReceiverState::LimitedBy::kCeiling) {
+      waiting.wait = {waiting.wait.why, now, "", receiver->connections_max};
+    }
+  }
+  return waiting;
 }
 
 }  // namespace holdfast::node

@@ -79,7 +79,9 @@ void TicketIssuer::Issue(Holder& holder, uint32_t wanted, uint32_t count,
 }
 
 bool TicketIssuer::Sweep(absl::Duration now) {
-  const auto is_old = [&](absl::Duration at) { return at + queue::kTicketLifetime + period_ < now; };
+  const auto is_old = [&](absl::Duration at) {
+    return at + queue::kTicketLifetime + period_ < now;
+  };
   std::erase_if(holders_, [&](const auto& entry) {
     const Holder& one = entry.second;
     return one.waits_until < now && std::ranges::all_of(one.used, is_old) &&

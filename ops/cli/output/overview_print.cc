@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -17,6 +18,7 @@ namespace {
 constexpr size_t kSubjectMax = 32;
 constexpr size_t kTextMax = 300;
 constexpr size_t kAnswerMax = 60;
+constexpr size_t kLimitTextMax = 300;
 
 bool HasTime(const google::protobuf::Timestamp& time) { return time.seconds() != 0; }
 
@@ -169,6 +171,12 @@ void PrintOverviewDestinations(const admin::OverviewResponse& overview, std::ost
   }
   out << "\nDestinations (delivered, deferred and bounced in the last hour):\n";
   table.Print(out);
+  std::set<std::string> limits;
+  for (const admin::DestinationLook& one : overview.destinations()) {
+    if (one.limit().empty() || !limits.insert(one.limit()).second) continue;
+    out << format("Mail waits for {}\n  {}\n", CellText(one.limit(), kLimitTextMax),
+                  CellText(one.limit_advice(), kLimitTextMax));
+  }
   if (overview.destinations_total() > static_cast<uint32_t>(overview.destinations_size())) {
     out << format("{} of {} are shown (see --limit).\n", overview.destinations_size(),
                   CountText(overview.destinations_total()));

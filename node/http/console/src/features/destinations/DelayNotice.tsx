@@ -10,11 +10,13 @@ interface Props {
   destination: string;
 }
 
-function settingOf({ delay: { kind, ofStream }, destination }: Props) {
+function settingOf({ delay: { kind, ofStream, setting }, destination }: Props) {
   if (kind === Kind.TLS_POLICY)
     return ["Add a TLS exception", href("settings", { field: "tls_exceptions" })];
   if (kind === Kind.SOURCE_ADDRESSES) return ["Show IP pools", href("pools")];
   if (kind !== Kind.RATE_LIMIT && kind !== Kind.CONNECTION_LIMIT) return [];
+  if (setting.startsWith("next_hops."))
+    return ["Change the limit", href("settings", { tab: "limits" })];
   return ["Change the limit", href("settings", ofStream ? { tab: "streams" } : { destination })];
 }
 
@@ -28,6 +30,7 @@ export function DelayNotice(props: Props) {
         <Facts
           items={{
             "Applies to": delay.subject,
+            Setting: delay.setting,
             [isPause(delay) ? "Reason" : "Last failure"]: delay.reason,
             [endOfPause(delay) ? "Ends" : "Next attempt"]: delay.until && <Time at={delay.until} />,
           }}

@@ -21,10 +21,18 @@ import { RouteFacts } from "./RouteFacts";
 const EXPLAIN_EVERY_MS = 30_000;
 
 function Summary({ look, delayed }: { look: DestinationLook; delayed: boolean }) {
-  const { destination, mood, lastAnswer, pauseReason, pausedUntil } = look;
+  const { destination, mood, limit, pauseReason, pausedUntil } = look;
+  const lastAnswer = look.lastAnswer === limit ? "" : look.lastAnswer;
   const tone = toneOf(mood);
   return (
     <>
+      {!delayed && limit && (
+        <Notice tone="info" title="A limit is slowing delivery.">
+          <p>
+            <Text>{`Mail waits for ${limit}: ${look.limitAdvice}.`}</Text>
+          </p>
+        </Notice>
+      )}
       {!delayed && (pauseReason || lastAnswer) && (
         <Notice
           tone={tone === "well" ? "info" : tone}
