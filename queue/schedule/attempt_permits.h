@@ -25,8 +25,8 @@
 // What it promises: never more slots than the allowance at the time, nor than the place bears by
 // what attempts found (queue/schedule/health.h); those who could get none take turns, one permit
 // each, or all that come back within options.turn; no period has more transactions than its rate
-// allows (queue/schedule/transaction_rate.h). How much this node is allowed, the caller says: all of the
-// policy's limits, or this node's share.
+// allows (queue/schedule/transaction_rate.h). How much this node is allowed, the caller says: all
+// of the policy's limits, or this node's share.
 //
 // Bulk mail waits behind all other askers, except that it gets every tenth permit.
 //

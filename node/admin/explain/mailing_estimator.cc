@@ -200,19 +200,17 @@ std::vector<GroupedBacklog> GroupByReceiver(const PolicySnapshot& policy,
 std::map<std::string, uint64_t> DueMailByLimit(const queue::rows::MailingStatsRow& stats,
                                                const BacklogSample& sample,
                                                const ClusterPaces& paces) {
-  std::map<std::string, double> due = sample.due;
-  // Unlike the sample, these counts are exact.
-  for (const queue::rows::ReceiverCounts& one : stats.receivers()) {
-    const auto found = due.find(one.domain());
-    if (found != due.end()) found->second = static_cast<double>(one.counts().waiting());
-  }
+  // The rest of the list is assumed to be like its expanded part.
+  double expanded = 0;
+  for (const auto& [destination, waiting] : sample.due) expanded += waiting;
+  const double scale = 1 + static_cast<double>(stats.unexpanded()) / std::max(expanded, 1.0);
   std::map<std::string, uint64_t> limited;
   int index = 0;
-  for (const auto& [destination, waiting] : due) {
+  for (const auto& [destination, waiting] : sample.due) {
     WaitText wait = paces.LimitAt(index++);
     const auto deferred = sample.deferred_at.find(destination);
     const int64_t count =
-        std::llround(waiting) -
+        std::llround(waiting * scale) -
         static_cast<int64_t>(deferred == sample.deferred_at.end() ? 0 : deferred->second);
     if (wait.text.empty() || count <= 0) continue;
     const size_t reply = wait.waits_for.rfind(": " + wait.delay.reason());

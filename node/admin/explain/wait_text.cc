@@ -41,7 +41,7 @@ std::string AdviceOfWait(const queue::LimitKey& key, const queue::PermitWait& wa
   if (wait.connections_max > 0) {
     return format(
         "raise connections_max in a `{}` rule of the policy, or its default "
-        "limits.connections_per_{}_max",
+        "limits.connections_per_{}_max; a value that you write counts for the whole cluster",
         key.is_next_hop() ? "next_hops" : "destinations",
         key.is_next_hop() ? "next_hop" : "destination");
   }

@@ -52,6 +52,13 @@ TEST(DestinationFindingsTest, SaysWhatWaitsSinceWhenAndWhy) {
   EXPECT_EQ(response.destinations(1).mood(), admin::WELL);
 }
 
+TEST(DestinationFindingsTest, ALimitExplainsABacklogBetterThanOneDeferral) {
+  DestinationFacts facts =
+      Waits("big.test", 148, absl::Seconds(8), {.delivered = 5}, "452 4.2.2 mailbox full");
+  facts.limit = "the rate limit of stream news";
+  EXPECT_EQ(Look({facts}).destinations(0).last_answer(), facts.limit);
+}
+
 TEST(DestinationFindingsTest, AReceiverThatOnlyThrottlesIsReportedAfterMinutes) {
   DestinationFacts facts =
       Waits("big.test", 50, absl::Minutes(9), {.delivered = 500}, "421 4.7.0 Not now");

@@ -116,7 +116,7 @@ std::string AdviceFor(const Limits& found) {
 }
 
 // Adds the adaptive limits of all nodes. If the mail would not wait here, sets `wait` and `advice`
-// to the limit that it waits for elsewhere, or else adds the limit that only a stream's mail waits for.
+// to the limit that it waits for elsewhere, and adds one that only a stream's mail waits for.
 void AddClusterLimits(const RouteExplainer::Parts& parts, const ExplainQuestion& question,
                       admin::ExplainResponse* response, WaitText* wait, std::string* advice) {
   peer_call::Pace asked;

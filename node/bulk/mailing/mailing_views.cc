@@ -94,7 +94,8 @@ void AddMailingProgress(const queue::rows::MailingStatsRow& stats, absl::Time no
 void AddMailingDelays(const MailingRestraints& restraints, admin::Mailing* mailing) {
   const MailingOutlook outlook = restraints.outlook.value_or(MailingOutlook());
   std::multimap<uint64_t, std::string, std::greater<>> reasons;
-  for (const auto& [limit, count] : outlook.limited) {
+  for (const auto& [limit, estimated] : outlook.limited) {
+    const uint64_t count = std::min<uint64_t>(estimated, mailing->counts().waiting());
     reasons.emplace(count, format("{} {} for {}", count, count == 1 ? "waits" : "wait", limit));
   }
   for (const admin::MailingReceiver& one : mailing->receivers()) {

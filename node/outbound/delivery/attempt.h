@@ -155,7 +155,7 @@ struct AttemptReport {
   std::vector<AttemptHost> hosts;
   // For each of them, whether another host has only deferred it, or was not asked. May be empty.
   std::vector<bool> open_elsewhere;
-  // Positions of the recipients that need a further transaction, which a message_rate does not allow
+  // Positions of the recipients that need a further transaction, which a rate does not allow
   // now. DropPostponed() removes them from the task and from the lists above.
   std::vector<size_t> postponed;
   // A host that calls everybody unknown has done so again (avoided_hosts.h).

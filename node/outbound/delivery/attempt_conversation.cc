@@ -11,15 +11,14 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/common/await_callback.h"
-#include "node/config/stream_settings.h"
 #include "node/outbound/delivery/attempt_finding.h"
 #include "node/outbound/delivery/avoided_hosts.h"
+#include "node/outbound/delivery/postponed_recipients.h"
 #include "node/outbound/delivery/prefixed_content.h"
 #include "node/outbound/delivery/reply_rules.h"
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/delivery/signed_content.h"
 #include "node/outbound/delivery/stored_content.h"
-#include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/pools/source.h"
 #include "node/outbound/suppression/recipient_tokens.h"
 #include "smtp/dns/mx_lookup.h"
@@ -88,15 +87,6 @@ void ExtendHostFailure(const HostFailover& failover, std::vector<size_t>* positi
   if (first.outcome != smtp::OutcomeClass::kTemporary || !is_about_host || !is_general) return;
   *positions = failover.Due();
   result->recipients = std::vector<smtp::RecipientOutcome>(positions->size(), first);
-}
-
-// The slot does not know a next hop that this attempt was the first to look up.
-bool IsRateLimited(const AttemptTask& task, const smtp::RemoteFacts& remote) {
-  if (task.slot.has_rate || (task.source && task.source->request.rate)) return true;
-  const StreamSettings* const stream =
-      FindStream(task.policy->settings(), task.mailer.subqueue.stream);
-  return (stream != nullptr && stream->message_rate) ||
-         NextHopRuleOf(*task.policy, remote.host, remote.endpoint.address.ToString()).message_rate;
 }
 
 void AttributeQuotedSenders(const AttemptTask& task, const std::vector<size_t>& positions,
@@ -616,12 +606,7 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
   report_.dsn_passed_on |= result.dsn_passed_on;
   ExtendHostFailure(host_failover_, &positions, &result);
   host_failover_.OnTransaction(remote, positions, result);
-  // A reused connection that had ended has not carried a transaction.
-  const bool was_transaction =
-      !std::ranges::all_of(result.recipients, &smtp::RecipientOutcome::retry_now);
-  if (was_transaction && !host_failover_.Due().empty() && IsRateLimited(*task_, result.remote)) {
-    host_failover_.PostponeDue();
-  }
+  PostponeUnderRate(*task_, result, &host_failover_);
   RetireIfSpent();
 }
 

@@ -41,20 +41,6 @@ AttemptReport ReportWithoutAttempt(size_t recipients, const std::string& why, ab
   return report;
 }
 
-void DropPostponed(AttemptTask* task, AttemptReport* report) {
-  if (report->postponed.empty()) return;
-  const auto drop = [report](auto& list) {
-    for (auto at = report->postponed.rbegin(); at != report->postponed.rend(); ++at) {
-      list.erase(list.begin() + static_cast<ptrdiff_t>(*at));
-    }
-  };
-  drop(task->recipients);
-  drop(report->outcomes);
-  drop(report->hosts);
-  drop(report->open_elsewhere);
-  report->is_extra = true;
-}
-
 const smtp::RecipientOutcome* FindUnanswered(const AttemptReport& report) {
   using Code = smtp::EnhancedCode;
   for (const smtp::RecipientOutcome& one : report.outcomes) {

@@ -30,7 +30,4 @@ AttemptReport ReportWithoutAttempt(size_t recipients, const std::string& why, ab
 // The first outcome that is a timeout, or a failed connection or TLS handshake; or nullptr.
 const smtp::RecipientOutcome* FindUnanswered(const AttemptReport& report);
 
-// Leaves an ordinary attempt for the recipients that were offered, which uses no retry step.
-void DropPostponed(AttemptTask* task, AttemptReport* report);
-
 }  // namespace holdfast::node

@@ -6,7 +6,7 @@
 // Each request lists all of its node's tickets that count. So a lost answer costs nothing, and a
 // new coordinator learns the last period from the nodes that ask it.
 //
-// Nodes that wait are served in turn. Those with only bulk mail come last, but get every tenth turn.
+// Nodes that wait take turns. Those with only bulk mail come last, but get every tenth turn.
 //
 // Threads: thread-compatible; pure. Times are since boot.
 // Limits:  kTicketRateMax tickets for each life of a node that has asked within a period.

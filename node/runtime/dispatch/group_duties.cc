@@ -10,6 +10,7 @@
 #include "node/outbound/bounce/expiry.h"
 #include "node/outbound/delivery/attempt_finding.h"
 #include "node/outbound/delivery/mail_trust.h"
+#include "node/outbound/delivery/postponed_recipients.h"
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/paths/receiver_permits.h"
 #include "node/outbound/paths/source_assignment.h"

@@ -130,6 +130,8 @@ def each_transaction_counts(world):
     times = [one.at for one in records()[:6]]
     gaps = [round(later - earlier, 2) for earlier, later in zip(times, times[1:])]
     cases.expect(min(gaps) >= SPLIT_SECONDS >= 0.9 * sum(gaps) / len(gaps), f"seconds between them: {gaps}")
+    waiting = world.node(1).cli_json("queue", "list", "--destination", "split.test")["messages"]
+    world.node(1).cli("queue", "remove", *(one["queue_id"] for one in waiting), "--reason", "deferred")
     return f"seconds between transactions: {gaps}"
 
 
@@ -144,8 +146,8 @@ def main():
         counter.run("the limit holds", the_limit_holds, world)
         counter.run("one node may use most", one_node_may_use_most, world)
         counter.run("a rate holds", a_rate_holds, world)
-        counter.run("the coordinator dies", the_coordinator_dies, world)
         counter.run("a rate counts each transaction", each_transaction_counts, world)
+        counter.run("the coordinator dies", the_coordinator_dies, world)
     return counter.finish()
 
 
