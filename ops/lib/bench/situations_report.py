@@ -73,5 +73,7 @@ def table(situation: Situation, results: Mapping[str, Result]) -> tuple[str, boo
         notes.append(f"{'':10}{relay.title()} ran {one.seconds:.0f} s; submission lagged {one.submission_lag:.1f} s. "
                      f"CPU: machine {one.machine_cpu:.0f}%, at the start {one.start_cpu:.0f}%; "
                      f"this run {one.own_cpu:.0f}%")
+        if one.sources > situation.nodes:
+            notes.append(f"{'':10}It delivered from {one.sources} addresses, and the bound assumes {situation.nodes}.")
     lines = [situation.name, *(_LINE.format(*row).rstrip() for row in rows), *notes]
     return "\n".join(lines), all(row[0] in (OK, "") for row in rows)

@@ -43,6 +43,7 @@ class Result:
     bounced: int = 0
     duplicates: int = 0
     submission_lag: float = 0.0  # The longest time from the planned to the actual end of a flow's submission.
+    sources: int = 0  # Addresses from which mail arrived.
     # Percentages of all cores.
     start_cpu: float = 0.0  # Of the machine, until the next run could start.
     machine_cpu: float = 0.0

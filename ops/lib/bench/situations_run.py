@@ -142,6 +142,7 @@ class Run:
                 times=[self._time(number) for number in range(len(loads))],
                 refusals=servers.limits.refusals,
                 bounced=len(relay.bounced()), duplicates=sum(tally.duplicates for tally in servers.tallies.values()),
+                sources=len({source for tally in servers.tallies.values() for source in tally.messages.copy()}),
                 submission_lag=max(0, *lags), start_cpu=start_cpu, machine_cpu=machine.percent(),
                 own_cpu=100 * own_seconds / servers.now() / (os.cpu_count() or 1))
         return result
