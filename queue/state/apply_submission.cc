@@ -5,6 +5,7 @@
 #include "queue/state/apply_step.h"
 #include "queue/state/keys.h"
 #include "queue/state/rows.h"
+#include "queue/state/sender_domain.h"
 #include "queue/state/subqueue_rows.h"
 
 namespace holdfast::queue {
@@ -208,6 +209,9 @@ void ApplyStep::AddUnits(const QueueId& id, MessageRow& message, int64_t due_us)
       unit.set_destination(destination);
       unit.set_due_us(due_us);
       if (StateVersion() >= 3) SetSubqueue(SubqueueOf(envelope), &unit);
+      if (StateVersion() >= kSenderDomainStateVersion) {
+        unit.set_sender_domain(SenderDomainOf(envelope));
+      }
       unit.set_held(message.held());
       unit.set_accepted_us(message.accepted_us());
       unit.set_expires_us(message.expires_us());

@@ -60,6 +60,7 @@ struct UnitDue {
   std::string destination;
   absl::Time due;
   Subqueue subqueue = {};
+  std::string sender_domain = {};  // Empty if its rows do not store it.
 };
 
 // A unit left its destination's ready list: ended, held, rerouted, or an intent was opened.

@@ -142,7 +142,7 @@ class Checker {
     std::optional<ListKey> place = DecodeListKey(key);
     std::optional<int64_t> expires = DecodeListValue(value);
     if (!place || !expires) return Say("unit list: unreadable row");
-    if (!places_.emplace(place->unit, std::make_pair(*place, *expires)).second) {
+    if (!places_.emplace(place->unit, std::make_pair(*place, std::string(value))).second) {
       Say("unit {}: in two lists", place->unit.ToString());
     }
   }
@@ -178,9 +178,10 @@ class Checker {
       if (place == places_.end()) {
         Say("unit {}: in no list", name);
       } else {
-        const auto& [at, expires] = place->second;
+        const auto& [at, value] = place->second;
         if (at.list != ListOf(row) || at.destination != row.destination() ||
-            at.due_us != row.due_us() || expires != row.expires_us() ||
+            at.due_us != row.due_us() ||
+            value != EncodeListValue(row.expires_us(), row.sender_domain()) ||
             at.subqueue != SubqueueOf(row)) {
           Say("unit {}: its list row says otherwise", name);
         }
@@ -382,7 +383,7 @@ class Checker {
   std::map<QueueId, rows::MessageRow> messages_;
   std::map<UnitKey, rows::UnitRow> open_;
   std::map<UnitKey, rows::UnitRow> ended_;
-  std::map<UnitKey, std::pair<ListKey, int64_t>> places_;
+  std::map<UnitKey, std::pair<ListKey, std::string>> places_;
   std::map<std::string, rows::DestinationRow> destinations_;
   std::map<std::string, rows::DestinationRow> counted_;
   std::map<std::string, std::map<int64_t, uint64_t>> accepted_;

@@ -304,10 +304,15 @@ KeyRange ReadyRange(const Subqueue& subqueue, std::string_view destination, int6
   return TimeRange(prefix, from_us, to_us);
 }
 
-std::string EncodeListValue(int64_t expires_us) {
+std::string EncodeListValue(int64_t expires_us, std::string_view sender_domain) {
   std::string value;
   AppendTime(expires_us, value);
+  value.append(sender_domain);
   return value;
+}
+
+std::string_view SenderDomainOfListValue(std::string_view bytes) {
+  return bytes.size() > 8 ? bytes.substr(8) : std::string_view();
 }
 
 std::optional<ListKey> DecodeListKey(std::string_view bytes) {
@@ -327,9 +332,9 @@ std::optional<ListKey> DecodeListKey(std::string_view bytes) {
 }
 
 std::optional<int64_t> DecodeListValue(std::string_view bytes) {
-  if (bytes.size() != 8) return std::nullopt;
+  if (bytes.size() < 8) return std::nullopt;
   uint64_t value = 0;
-  for (unsigned char c : bytes) value = value << 8 | c;
+  for (unsigned char c : bytes.substr(0, 8)) value = value << 8 | c;
   return static_cast<int64_t>(value ^ (uint64_t{1} << 63));
 }
 

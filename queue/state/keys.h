@@ -5,7 +5,8 @@
 //   M  queue id                                      MessageRow
 //   U  queue id, unit                                UnitRow, with open recipients
 //   V  queue id, unit                                UnitRow, all recipients ended, message lives
-//   I  list, pool, destination, class, due, queue id, unit -> expires (8 bytes): the unit lists
+//   I  list, pool, destination, class, due, queue id, unit -> expires (8 bytes), and from state
+//      version 7 on the sender domain: the unit lists
 //   D  pool, destination                             DestinationRow
 //   W  wake, pool, destination                       empty: destinations by earliest due time
 //   C  queue id, chunk ordinal                       ChunkRow
@@ -130,7 +131,9 @@ KeyRange ListRange(UnitList list, std::string_view destination, int64_t from_us,
 // The whole of one destination's list; of a list at all destinations.
 KeyRange ListRange(UnitList list, std::string_view destination);
 KeyRange ListRange(UnitList list);
-std::string EncodeListValue(int64_t expires_us);
+std::string EncodeListValue(int64_t expires_us, std::string_view sender_domain = {});
+// Empty if the row has none.
+std::string_view SenderDomainOfListValue(std::string_view bytes);
 
 // nullopt when the bytes are not such a key (or value).
 std::optional<ListKey> DecodeListKey(std::string_view bytes);

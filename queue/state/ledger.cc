@@ -120,7 +120,7 @@ void Ledger::Leave(const UnitKey& key, const rows::UnitRow& unit) {
 
 void Ledger::Enter(const UnitKey& key, const rows::UnitRow& unit, int64_t now_us) {
   const ListKey place = PlaceOf(key, unit);
-  tables_.PutNew(EncodeListKey(place), EncodeListValue(unit.expires_us()));
+  tables_.PutNew(EncodeListKey(place), EncodeListValue(unit.expires_us(), unit.sender_domain()));
   Entry& entry = Destination(unit.destination());
   rows::DestinationRow& row = entry.row;
   SetCount(place.list, CountOf(row, place.list) + 1, &row);
@@ -149,7 +149,7 @@ void Ledger::TellScheduler(const UnitKey& key, const rows::UnitRow* before,
   }
   if (is_ready) {
     events_.push_back(UnitDue{key, after->destination(), absl::FromUnixMicros(after->due_us()),
-                              SubqueueOf(*after)});
+                              SubqueueOf(*after), after->sender_domain()});
   }
 }
 

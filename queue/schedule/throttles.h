@@ -1,0 +1,63 @@
+// queue/schedule/throttles.h
+// Throttles decides which mail a refusal slows, for one source address at one receiver. Each
+// *throttle* is an AdaptiveRate with a scope, and mail has to pass all that cover it.
+//
+//   - A refusal lowers the narrowest throttle that was holding this mail back.
+//   - If there is none, it starts a throttle for its sender domain and recipient domain.
+//   - Three of those are evidence of a wider scope: one sender domain, one recipient domain, or all
+//     mail. A throttle that is too wide gets no further refusals, so its rate doubles until it ends.
+//   - While the receiver accepts nothing, the narrowest throttles share one probe.
+//
+// Threads: as its owner; pure. Times are since boot.
+// Limits:  kThrottlesMax; the one that was refused longest ago is dropped.
+#pragma once
+
+#include <absl/time/time.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "queue/schedule/adaptive_rate.h"
+#include "queue/schedule/receiver_types.h"
+
+namespace holdfast::queue {
+
+struct Throttle {
+  Scope scope;
+  AdaptiveRate rate = {};
+  std::string reply = {};
+  uint64_t signature = 0;
+};
+
+class Throttles {
+ public:
+  static constexpr size_t kThrottlesMax = 100;
+
+  // Narrowest first. Pointers are valid until the next call that is not const.
+  std::vector<Throttle>& all() { return throttles_; }
+  const std::vector<Throttle>& all() const { return throttles_; }
+  Throttle* Find(const Scope& scope);
+  const Throttle* Find(const Scope& scope) const;
+  Throttle& FindOrAdd(const Scope& scope);
+  // Of those that may cover the mail, the one that delays it most; nullptr if there is none.
+  const Throttle* Strictest(const Scope& mail) const;
+  // The narrowest that was holding the mail back when its attempt began, or nullptr.
+  Throttle* Binding(const Scope& mail, absl::Duration began);
+
+  // `mail` is Scope() if the refusal cannot depend on the message. `last_delivery`: in any scope.
+  // Returns the throttle that has begun a round of refusals, or nullptr.
+  const Throttle* OnRefusal(const Receiver& receiver, const Scope& mail, const Deferral& deferral,
+                            const AdaptiveRate::Refusal& refusal, absl::Duration last_delivery,
+                            absl::Duration now);
+  void DropObsolete(absl::Duration now);
+
+ private:
+  // The scope that the narrowest throttles suggest for this mail; `mail` if none is wider.
+  Scope WiderScope(const Scope& mail) const;
+
+  std::vector<Throttle> throttles_;
+};
+
+}  // namespace holdfast::queue
