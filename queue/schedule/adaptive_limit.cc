@@ -1,37 +1,26 @@
 #include "queue/schedule/adaptive_limit.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 namespace holdfast::queue {
 namespace {
 
-constexpr uint32_t kFirstConnections = 2;
+constexpr uint32_t kFirstConnections = 5;
 constexpr uint32_t kFirstConfiguredConnections = 20;
-// Under the default ceiling, growth slows here: a rate limit refuses all messages under way.
-constexpr uint32_t kSlowStartEnd = 8;
-// In deliveries on each connection.
-constexpr uint32_t kRoundsPerIncrease = 4;
-constexpr uint32_t kRoundsBeforeRetest = 25;
-constexpr uint32_t kRetestDoublingsMax = 2;
+constexpr absl::Duration kConnectionsRetest = absl::Minutes(1);
 
-constexpr absl::Duration kFirstWait = absl::Seconds(2);
-constexpr absl::Duration kWaitBesidePeerMax = absl::Seconds(16);
-constexpr absl::Duration kProbeTimeMax = absl::Seconds(30);
+constexpr double kRateWindowSeconds = 10;
 constexpr absl::Duration kWorkedWithin = absl::Minutes(1);
+constexpr absl::Duration kWaitBesidePeerMax = absl::Seconds(16);
 constexpr absl::Duration kBlockTimeToClose = absl::Seconds(45);
-constexpr uint32_t kMailboxesToClose = 3;
-constexpr size_t kRefusedMailboxesMax = 32;
-constexpr uint32_t kRoundsOfCostlyClosure = 3;
-constexpr uint32_t kRoundsOfLongClosure = 6;
+constexpr uint32_t kBlockedMailboxesToClose = 3;
+constexpr size_t kRefusedMailboxesMax = 64;
 // Until then, other nodes compare their view of an unavailable receiver with ours.
 constexpr uint32_t kRoundsAsPathFailure = 3;
 // A message's own waits, in case the refusals are about it.
 constexpr absl::Duration kMessageWaits[] = {{}, absl::Seconds(3), absl::Seconds(30)};
-
-absl::Duration WaitOfRound(uint32_t round, const Receiver& receiver) {
-  return std::min(kFirstWait * (1 << std::min(round - 1, 20u)), receiver.wait_max);
-}
 
 }  // namespace
 
@@ -39,178 +28,170 @@ AdaptiveLimit::AdaptiveLimit(const Receiver& receiver)
     : connections_(receiver.is_configured ? kFirstConfiguredConnections : kFirstConnections) {}
 
 void AdaptiveLimit::Reset(const Receiver& receiver) {
-  AdaptiveLimit fresh(receiver);
-  fresh.rate_ = rate_;
-  fresh.rate_.Remove();
-  *this = std::move(fresh);
+  const double full_rate = full_rate_;  // So that a recorded rate is not adopted again.
+  *this = AdaptiveLimit(receiver);
+  full_rate_ = full_rate;
 }
 
-uint32_t AdaptiveLimit::Messages(absl::Duration now) {
-  if (rounds_ == 0) return rate_.Available(now);
-  if (now < wait_until_ || now < probe_began_ + kProbeTimeMax) return 0;
-  return is_closed() ? 1 : std::min(rate_.Available(now), 1u);
+double AdaptiveLimit::DeliveryRate(absl::Duration now) const {
+  const double age = absl::ToDoubleSeconds(now - last_delivery_);
+  return recent_ * std::exp(-age / kRateWindowSeconds) / kRateWindowSeconds;
 }
 
-absl::Duration AdaptiveLimit::RepeatWait(uint64_t mailbox, absl::Duration now) const {
-  if (rounds_ < kRoundsOfCostlyClosure || std::ranges::count(refused_mailboxes_, mailbox) == 0)
-    return {};
-  return repeat_until_ - now;
+ThrottleState AdaptiveLimit::StateOf(const Throttle* throttle) const {
+  if (throttle == nullptr) return {.full_rate = full_rate_};
+  const AdaptiveRate& rate = throttle->rate;
+  return {throttle->scope, rate.rate(),       full_rate_,
+          rate.rounds(),   rate.wait_until(), throttle->reply};
 }
 
-void AdaptiveLimit::OnDomain(uint64_t domain) {
-  if (rounds_ == 0 || !classifier_.AdmitSecondDomain(domain)) return;
-  EndWait();
-  rate_.Remove();
+void AdaptiveLimit::Adopt(const Receiver& receiver, double rate, double full_rate,
+                          absl::Duration now) {
+  if (full_rate_ > 0) return;
+  full_rate_ = full_rate;
+  throttles_.FindOrAdd({}).rate.Adopt(receiver, rate, full_rate, now);
 }
 
-void AdaptiveLimit::OnBegin(absl::Duration now) {
-  if (!is_closed()) rate_.Take();
-  if (rounds_ > 0) probe_began_ = now;
+bool AdaptiveLimit::HasRefused(uint64_t mailbox) const {
+  return std::ranges::count(refused_mailboxes_, mailbox) > 0;
 }
 
-void AdaptiveLimit::GrowConnections(const Receiver& receiver, uint32_t busy) {
-  if (connections_ >= receiver.connections_max) return;
-  const bool has_ceiling = receiver.connections_max != Receiver::kNoCeiling;
-  const uint32_t slow_start_end = has_connection_limit() ? refused_above_
-                                  : has_ceiling          ? kSlowStartEnd
-                                                         : Receiver::kNoCeiling;
-  if (connections_ < slow_start_end) {
-    // It stays ahead of a configured limit, so that attempts can queue behind running ones.
-    if (busy * (has_ceiling ? 1 : 2) >= connections_) ++connections_;
-    return;
+bool AdaptiveLimit::NoteRefused(uint64_t mailbox) {
+  const bool was_refused = std::erase(refused_mailboxes_, mailbox) > 0;
+  if (refused_mailboxes_.size() >= kRefusedMailboxesMax)
+    refused_mailboxes_.erase(refused_mailboxes_.begin());
+  refused_mailboxes_.push_back(mailbox);
+  return was_refused;
+}
+
+void AdaptiveLimit::OnBegin(const Scope& mail, absl::Duration now) {
+  for (Throttle& one : throttles_.all()) {
+    if (one.scope.Covers(mail)) one.rate.OnBegin(now);
   }
-  if (busy < connections_) return;
-  const uint32_t rounds = connections_ == refused_above_ ? kRoundsBeforeRetest << failed_increases_
-                                                         : kRoundsPerIncrease;
-  if (++credit_ < rounds * std::max(connections_, 2u)) return;
-  credit_ = 0;
-  ++connections_;
 }
 
-void AdaptiveLimit::LowerConnections(const Deferral& deferral, uint32_t working) {
-  if (working >= connections_ && has_connection_limit()) return;
-  failed_increases_ =
-      working == refused_above_ ? std::min(failed_increases_ + 1, kRetestDoublingsMax) : 0;
-  connections_ = refused_above_ = std::min(working, connections_);
-  refusal_signature_ = deferral.signature;
-  credit_ = 0;
-}
-
-void AdaptiveLimit::OnDelivery(const Receiver& receiver, const Load& load, absl::Duration now) {
+void AdaptiveLimit::OnDelivery(const Receiver& receiver, const ReceiverLease& lease,
+                               const Load& load, absl::Duration now) {
+  recent_ = DeliveryRate(now) * kRateWindowSeconds + 1;
   last_delivery_ = now;
-  rate_.OnDelivery(load.began, now);
-  // An attempt from before the refusal does not show that the receiver accepts mail again.
-  if (load.began <= round_began_) return;
-  if (rounds_ == 0) return GrowConnections(receiver, load.busy);
-  if (is_closed()) connections_ = std::min(connections_, kFirstConnections);
-  was_closed_ = rounds_ >= kRoundsOfLongClosure;
-  if (rounds_ >= kRoundsOfCostlyClosure) rate_.GrowSlowly();
-  if (was_closed_) rate_.Restart(now);
-  EndWait();
-  rounds_ = repeat_rounds_ = newly_refused_ = 0;
+  for (Throttle& one : throttles_.all()) {
+    if (one.scope.Covers(lease.mail)) one.rate.OnDelivery(lease.began, now);
+  }
+  // A node that has finished leaves its connections to the others.
+  peer_connections_ = std::max(peer_connections_, load.peer_connections);
+  if (2 * load.peer_connections < peer_connections_) {
+    peer_connections_ = load.peer_connections;
+    grow_after_ = now;
+  }
+  if (lease.began <= grow_after_ || connections_ >= receiver.connections_max) return;
+  // Above a known limit, each further connection has to work first. Otherwise the limit stays ahead
+  // of the use, so that attempts can queue behind running ones.
+  if (connections_ > (has_connection_limit() ? load.busy : 2 * load.busy)) return;
+  ++connections_;
+  if (has_connection_limit()) grow_after_ = now;
 }
 
-void AdaptiveLimit::Slow(const Receiver& receiver, const ReceiverFeedback& feedback,
-                         const Load& load, absl::Duration now, ThrottleVerdict* verdict) {
-  const bool is_greeting = feedback.deferral->stage == Deferral::Stage::kGreeting;
-  const bool is_known =
-      !is_greeting && RememberLatest(feedback.mailbox, kRefusedMailboxesMax, &refused_mailboxes_);
-  const bool is_repeat = is_known && feedback.attempts > 0;
-  if (!is_known || (!is_repeat && feedback.deferral->stage == Deferral::Stage::kMail))
-    ++newly_refused_;
-  if (load.began <= round_began_) return;
-  const bool concerns_all = is_greeting || newly_refused_ >= kMailboxesToClose;
-  if (classifier_.Refutes(feedback, {rounds_, rate_.rate(), was_closed_}, now)) {
-    rounds_ = 0;
-    rate_.Remove();
+void AdaptiveLimit::Slow(const Receiver& receiver, const ReceiverLease& lease,
+                         const ReceiverFeedback& feedback, const Load& load, absl::Duration now,
+                         ThrottleVerdict* verdict) {
+  const Deferral& deferral = *feedback.deferral;
+  const bool is_session =
+      deferral.stage == Deferral::Stage::kGreeting || deferral.names_connections();
+  const Scope& mail = is_session ? Scope() : lease.mail;
+  const Throttle* const binding = throttles_.Binding(mail, lease.began);
+  // Of several scopes that are refused together, one counts.
+  const bool counts = lease.began > last_refusal_ && binding != nullptr;
+  if (counts &&
+      classifier_.Refutes(deferral, binding->rate.rounds() > 0, binding->rate.HasHeld(now), now)) {
+    std::erase_if(throttles_.all(),
+                  [&](const Throttle& one) { return one.signature == deferral.signature; });
+    last_refusal_ = -absl::InfiniteDuration();
     verdict->kind = Throttling::kNone;
     return;
   }
-  if (rounds_ < kRoundsOfLongClosure && classifier_.WantsComparison(feedback)) {
-    if (!is_closed()) rate_.GiveBack();
-    return;
-  }
-  if (is_repeat && !concerns_all && feedback.attempts >= 2) return;
-  if (is_repeat && rounds_ >= kRoundsOfCostlyClosure) {
-    repeat_rounds_ = std::max(repeat_rounds_, rounds_) + 1;
-    repeat_until_ = now + WaitOfRound(repeat_rounds_, receiver);
-    return;
-  }
-  const bool is_about_rate = verdict->kind == Throttling::kRate && !is_greeting;
-  if (rounds_ == 0 && (is_about_rate || now - last_delivery_ < kWorkedWithin)) {
-    rate_.Lower(receiver.recovery_interval, now);
-    verdict->lowered_rate = true;
-  }
-  // Something else has delayed this probe, and the receiver is still closed.
-  if (is_closed() && now - wait_until_ > kProbeTimeMax) ++rounds_;
-  if (rounds_ == 0 || concerns_all) ++rounds_;
-  Wait(receiver, load, now);
-  // Only a repeat can show that unknown words mean greylisting.
-  if (rounds_ > kRoundsOfCostlyClosure && !is_greeting &&
-      !classifier_.IsSuspect(*feedback.deferral)) {
-    repeat_until_ = wait_until_ + kFirstWait;
+  if (!is_refusing()) refusing_since_ = now;
+  if (lease.began > last_refusal_) last_refusal_ = now;
+  const double recent = std::max(DeliveryRate(now), 1.0);
+  full_rate_ = throttles_.all().empty() ? recent : std::max(full_rate_, recent);
+  const Throttle* const lowered = throttles_.OnRefusal(
+      receiver, mail, deferral,
+      {lease.began, !is_session && NoteRefused(feedback.mailbox) ? feedback.attempts : 0,
+       full_rate_, now - refusing_since_},
+      last_delivery_, now);
+  verdict->lowered_rate = lowered != nullptr && lowered->rate.rounds() == 1 &&
+                          (!is_session || now - last_delivery_ < kWorkedWithin);
+  if (Throttle* const all = load.works_for_peer ? throttles_.Find({}) : nullptr) {
+    all->rate.EndWait(now + kWaitBesidePeerMax);
   }
 }
 
-void AdaptiveLimit::OnBlock(const Receiver& receiver, const ReceiverFeedback& feedback,
-                            const Load& load, absl::Duration now) {
+void AdaptiveLimit::OnBlock(const Receiver& receiver, const ReceiverLease& lease,
+                            const ReceiverFeedback& feedback, const Load& load,
+                            absl::Duration now) {
   if (blocked_since_ <= load.any_delivery) {
     blocked_since_ = now;
-    newly_refused_ = 0;
+    blocked_mailboxes_ = 0;
+    refused_mailboxes_.clear();
   }
-  if (!RememberLatest(feedback.mailbox, kRefusedMailboxesMax, &refused_mailboxes_))
-    ++newly_refused_;
+  if (!NoteRefused(feedback.mailbox)) ++blocked_mailboxes_;
   if (receiver.is_configured || now - blocked_since_ < kBlockTimeToClose ||
-      newly_refused_ < kMailboxesToClose || load.began <= round_began_) {
+      blocked_mailboxes_ < kBlockedMailboxesToClose) {
     return;
   }
-  rounds_ = std::max(rounds_ + 1, kRoundsOfLongClosure);
   reply_ = feedback.deferral->text;
-  Wait(receiver, load, now);
+  throttles_.OnRefusal(receiver, {}, *feedback.deferral, {lease.began, 0, 1, now - blocked_since_},
+                       last_delivery_, now);
 }
 
-void AdaptiveLimit::Wait(const Receiver& receiver, const Load& load, absl::Duration now) {
-  round_began_ = now;
-  absl::Duration wait = WaitOfRound(rounds_, receiver);
-  if (load.works_for_peer) wait = std::min(wait, kWaitBesidePeerMax);
-  wait_until_ = now + wait;
-}
-
-ThrottleVerdict AdaptiveLimit::OnEnd(const Receiver& receiver, const ReceiverFeedback& feedback,
-                                     const Load& load, absl::Duration now) {
-  if (load.began >= probe_began_) probe_began_ = -absl::InfiniteDuration();
-  if (!feedback.begun && !is_closed()) rate_.GiveBack();
+ThrottleVerdict AdaptiveLimit::OnEnd(const Receiver& receiver, const ReceiverLease& lease,
+                                     const ReceiverFeedback& feedback, const Load& load,
+                                     absl::Duration now) {
+  bool is_throttled = false;
+  for (Throttle& one : throttles_.all()) {
+    if (one.scope.Covers(lease.mail)) one.rate.OnEnd(lease.began, feedback.begun);
+    is_throttled |= feedback.deferral && one.signature == feedback.deferral->signature;
+  }
   const bool has_worked = load.works_for_peer || now - last_delivery_ < kWorkedWithin;
   if (feedback.delivered) {
     std::erase(refused_mailboxes_, feedback.mailbox);
-    classifier_.OnDelivery(feedback);
-    OnDelivery(receiver, load, now);
+    classifier_.OnDelivery(feedback, now);
+    OnDelivery(receiver, lease, load, now);
   }
   if (!feedback.deferral) return {};
   const Deferral& deferral = *feedback.deferral;
   ThrottleVerdict verdict{classifier_.Classify(
-      feedback, {receiver.is_configured, load.others_open > 0 && !is_closed(), has_worked, now})};
+      feedback, {receiver.is_configured, load.others_open > 0 && lease.probe <= 1, has_worked,
+                 is_throttled, now})};
   if (verdict.kind == Throttling::kConnections) {
-    LowerConnections(deferral, load.others_open);
-  } else if (deferral.signature == refusal_signature_) {
-    refused_above_ = 0;  // The same reply comes without other connections, so it was no such limit.
+    connections_ = std::min(load.others_open, connections_);
+    refusal_signature_ = deferral.signature;
+    grow_after_ = now + kConnectionsRetest;
+  } else if (deferral.signature == refusal_signature_ && !deferral.names_connections()) {
+    // The same reply comes without other connections, so it was no such limit.
+    refusal_signature_ = 0;
+    grow_after_ = now;
   }
   if (verdict.kind == Throttling::kRate || verdict.kind == Throttling::kUnavailable) {
-    Slow(receiver, feedback, load, now, &verdict);
+    Slow(receiver, lease, feedback, load, now, &verdict);
   }
-  if (verdict.kind == Throttling::kNone && deferral.blocks_address)
-    OnBlock(receiver, feedback, load, now);
+  if (verdict.kind == Throttling::kNone && deferral.blocks_address) {
+    OnBlock(receiver, lease, feedback, load, now);
+  }
   if (verdict.kind == Throttling::kNone) return verdict;
   reply_ = deferral.text;
-  verdict.may_be_path_failure = verdict.kind == Throttling::kUnavailable && !load.works_for_peer &&
-                                rounds_ <= kRoundsAsPathFailure && (!has_worked || is_closed());
+  const ThrottleState state = StateOf(throttles_.Strictest(lease.mail));
+  verdict.may_be_path_failure = verdict.kind == Throttling::kUnavailable &&
+                                (!load.works_for_peer || receiver.is_configured) &&
+                                state.rounds <= kRoundsAsPathFailure &&
+                                (!has_worked || state.is_closed());
   if (verdict.may_be_path_failure && !has_worked) return verdict;
-  if (deferral.stage == Deferral::Stage::kGreeting) {
+  if (deferral.stage == Deferral::Stage::kGreeting || verdict.kind == Throttling::kConnections) {
     verdict.wait = absl::ZeroDuration();
   } else if (feedback.extra_attempts < std::size(kMessageWaits)) {
     verdict.wait = kMessageWaits[feedback.extra_attempts];
-    if (verdict.kind >= Throttling::kOneMailbox) verdict.wait = std::max(*verdict.wait, kFirstWait);
-  } else if (is_closed()) {
+    if (verdict.kind == Throttling::kOneMailbox)
+      verdict.wait = std::max(*verdict.wait, kMessageWaits[1]);
+  } else if (state.is_closed()) {
     verdict.wait = kMessageWaits[std::size(kMessageWaits) - 1];
   }
   return verdict;

@@ -93,7 +93,10 @@ class AttemptPermits {
   // The same for the adaptive limits of a receiver. The reservation is released when the attempt
   // has chosen its source address, or has ended.
   bool MayReserve(uint32_t asker, const ReceiverRoute& route, bool bulk);
-  void Reserve(uint32_t asker, const ReceiverRoute& route, bool bulk);
+  // The limit within the receiver for which this mail has to wait first, if any.
+  std::optional<LimitKey> LackingScope(uint32_t asker, const ReceiverRoute& route,
+                                       const Scope& mail, bool bulk);
+  void Reserve(uint32_t asker, const ReceiverRoute& route, const Scope& mail, bool bulk);
   bool HasWaiters(const LimitKey& key) const;
   ReceiverLimits& receivers() { return receivers_; }
   const ReceiverLimits& receivers() const { return receivers_; }
@@ -223,6 +226,8 @@ class AttemptPermits {
   PermitWait::Why Lacks(Entry& entry, uint32_t asker, const PermitWant& want,
                         const Allowance& allowance);
   bool HasMessage(Entry& entry, uint32_t asker, const PermitWant& want, const Allowance& allowance);
+  // Whether `room` at a receiver is enough for the askers ahead and this one. If not, it queues.
+  bool IsInTurn(uint32_t asker, const LimitKey& key, uint32_t room, bool bulk);
   // The same as TakeAll(), behind others.
   PermitsTaken TakeBehind(uint32_t asker, std::span<const PermitWant> wants);
   bool TakesBehind(Entry& entry, uint32_t asker, const PermitWant& want);

@@ -5,22 +5,41 @@
 
 namespace holdfast::queue {
 
-bool AttemptPermits::MayReserve(uint32_t asker, const ReceiverRoute& route, bool bulk) {
+bool AttemptPermits::IsInTurn(uint32_t asker, const LimitKey& key, uint32_t room, bool bulk) {
   // An entry exists only while somebody waits.
-  Entry* const entry = Find(route.key);
+  Entry* const entry = Find(key);
   if (entry != nullptr) DropOldWishes(*entry);
-  const uint32_t ahead = entry == nullptr ? 0 : AheadOf(*entry, asker, bulk);
-  if (receivers_.Room(route.receiver, route.stream) > ahead) return true;
-  Entry& waits_at = FindOrAdd(route.key);
-  Remember(waits_at, asker, {.key = route.key, .limits = waits_at.limits, .bulk = bulk});
+  if (room > (entry == nullptr ? 0 : AheadOf(*entry, asker, bulk))) return true;
+  Entry& waits_at = FindOrAdd(key);
+  Remember(waits_at, asker, {.key = key, .limits = waits_at.limits, .bulk = bulk});
   return false;
 }
 
-void AttemptPermits::Reserve(uint32_t asker, const ReceiverRoute& route, bool bulk) {
-  receivers_.Reserve(route.receiver);
-  if (Entry* const entry = Find(route.key)) {
-    Serve(*entry, asker, {.key = route.key, .limits = entry->limits, .bulk = bulk});
+bool AttemptPermits::MayReserve(uint32_t asker, const ReceiverRoute& route, bool bulk) {
+  return IsInTurn(asker, route.key, receivers_.Room(route.receiver, route.stream), bulk);
+}
+
+std::optional<LimitKey> AttemptPermits::LackingScope(uint32_t asker, const ReceiverRoute& route,
+                                                     const Scope& mail, bool bulk) {
+  for (const auto& [scope, room] : receivers_.RoomInScopes(route.receiver.id, route.stream, mail)) {
+    LimitKey key = route.key.Within(scope.Text());
+    if (!IsInTurn(asker, key, room, bulk)) return key;
   }
+  return std::nullopt;
+}
+
+void AttemptPermits::Reserve(uint32_t asker, const ReceiverRoute& route, const Scope& mail,
+                             bool bulk) {
+  const auto serve = [&](const LimitKey& key) {
+    if (Entry* const entry = Find(key)) {
+      Serve(*entry, asker, {.key = key, .limits = entry->limits, .bulk = bulk});
+    }
+  };
+  serve(route.key);
+  for (const auto& [scope, room] : receivers_.RoomInScopes(route.receiver.id, route.stream, mail)) {
+    serve(route.key.Within(scope.Text()));
+  }
+  receivers_.Reserve(route.receiver, mail);
 }
 
 bool AttemptPermits::HasWaiters(const LimitKey& key) const {

@@ -4,68 +4,68 @@
 #include <utility>
 
 namespace holdfast::queue {
-namespace {
 
-void Lower(std::optional<ReadyUnit>* place, const ReadyUnit& unit) {
-  *place = *place ? std::min(**place, unit) : unit;
+void Lane::PassOver(const ReadyUnit& unit) {
+  passed = passed ? Range{std::min(passed->first, unit), std::max(passed->last, unit)}
+                  : Range{unit, unit};
 }
 
-}  // namespace
+void Destination::Drop(const Lane& lane) {
+  if (lane.passed) {
+    LeaveUnread(lane.passed->first);
+    more = true;
+  }
+  lanes_.erase(lanes_.find(lane.name));
+}
 
-size_t Destination::DropLanes() {
-  return std::erase_if(lanes_, [this](const auto& one) {
+void Destination::DropIdleLanes() {
+  std::erase_if(lanes_, [this](const auto& one) {
     const Lane& lane = one.second;
-    if (lane.name.empty() || !lane.window.empty()) return false;
-    if (lane.passed) Lower(&forgotten_, *lane.passed);
+    if (!lane.window.empty()) return false;
+    if (lane.passed) forgotten_ = std::min(forgotten_.value_or(read_to_), lane.passed->first);
     return true;
   });
 }
 
-bool Destination::Insert(const ReadyUnit& unit) {
-  Lane& lane = unsorted();
-  if (!due_of_.emplace(unit.key, Known{unit.due_us, &lane}).second) return false;
-  lane.window.insert(unit);
-  return true;
+void Destination::Insert(Lane& lane, const ReadyUnit& unit) {
+  due_of_.emplace(unit.key, Known{unit.due_us, &lane});
+  if (lane.window.empty()) ++filled_lanes_;
+  lane.window.insert(lane.window.end(), unit);
+}
+
+void Destination::Erase(Lane& lane, std::set<ReadyUnit>::iterator unit) {
+  due_of_.erase(unit->key);
+  lane.window.erase(unit);
+  if (lane.window.empty()) --filled_lanes_;
 }
 
 bool Destination::Remove(const UnitKey& key) {
   const auto found = due_of_.find(key);
   if (found == due_of_.end()) return false;
-  found->second.lane->window.erase({found->second.due_us, key});
-  due_of_.erase(found);
+  Lane& lane = *found->second.lane;
+  Erase(lane, lane.window.find({found->second.due_us, key}));
+  if (lane.is_empty()) Drop(lane);
   return true;
 }
 
 ReadyUnit Destination::TakeFirst(Lane& lane) {
   const ReadyUnit first = *lane.window.begin();
-  lane.window.erase(lane.window.begin());
-  due_of_.erase(first.key);
+  Erase(lane, lane.window.begin());
   return first;
-}
-
-void Destination::MoveFirst(Lane& lane) {
-  auto unit = unsorted().window.extract(unsorted().window.begin());
-  due_of_.at(unit.value().key).lane = &lane;
-  lane.window.insert(std::move(unit));
 }
 
 size_t Destination::Trim(Lane& lane, size_t units_max) {
   size_t dropped = 0;
-  while (lane.window.size() > units_max) {
-    const auto last = std::prev(lane.window.end());
-    lane.PassOver(*last);
-    due_of_.erase(last->key);
-    lane.window.erase(last);
-    ++dropped;
+  for (; lane.window.size() > units_max; ++dropped) {
+    lane.PassOver(*lane.window.rbegin());
+    Erase(lane, std::prev(lane.window.end()));
   }
-  if (dropped > 0 && lane.name.empty()) more = true;
   return dropped;
 }
 
 size_t Destination::Trim(size_t units_max) {
   if (window_units() <= units_max) return 0;
-  const auto lanes = static_cast<size_t>(std::count_if(
-      lanes_.begin(), lanes_.end(), [](const auto& one) { return !one.second.window.empty(); }));
+  const size_t lanes = filled_lanes_;
   size_t one_more = units_max % lanes;
   size_t dropped = 0;
   for (auto& [name, lane] : lanes_) {
@@ -79,8 +79,10 @@ size_t Destination::Trim(size_t units_max) {
 void Destination::Clear() {
   due_of_.clear();
   lanes_.clear();
-  read_to_.reset();
+  filled_lanes_ = 0;
+  read_to_ = kBeforeAllUnits;
   forgotten_.reset();
+  waits_for_scope.reset();
   more = active;
 }
 
@@ -89,29 +91,19 @@ bool Destination::HasPassed() const {
                                    [](const auto& one) { return one.second.passed.has_value(); });
 }
 
-std::optional<ReadyUnit> Destination::ReadTo() const {
-  return HasPassed() ? read_to_ : std::nullopt;
-}
-
-void Destination::OnRead(const std::optional<ReadyUnit>& from, const ReadyUnit& to, bool complete) {
-  const bool is_on = !from || !read_to_ || to >= *read_to_;
+void Destination::OnRead(const ReadyUnit& from, const ReadyUnit& to) {
   for (auto& [name, lane] : lanes_) {
-    if (!lane.passed || (from && *lane.passed < *from) || *lane.passed >= to) continue;
-    // The lane's units are known up to `to`, but not between there and the position to which other
-    // lanes were read.
-    lane.passed = is_on ? std::nullopt : std::optional(to);
+    std::optional<Lane::Range>& passed = lane.passed;
+    if (!passed || passed->first < from || passed->first >= to || lane.has_all_senders) continue;
+    passed = passed->last < to ? std::nullopt : std::optional(Lane::Range{to, passed->last});
   }
-  if (!is_on) return;
-  read_to_ = to;
-  more = !complete;
+  if (from <= read_to_) read_to_ = std::max(read_to_, to);
 }
 
-void Destination::LeaveUnread(const ReadyUnit& unit) {
-  if (read_to_) Lower(&read_to_, unit);
-}
-
-void Destination::ReadAgain() {
-  if (forgotten_ && !more) Lower(&read_to_, *std::exchange(forgotten_, std::nullopt));
+void Destination::ReadAgain(absl::Time now) {
+  read_again = now;
+  if (!HasPassed()) read_to_ = kBeforeAllUnits;
+  if (forgotten_) LeaveUnread(*std::exchange(forgotten_, std::nullopt));
   more = true;
 }
 

@@ -3,21 +3,23 @@
 // units, and what is under way there. How many attempts it and its next hops bear AttemptPermits
 // knows, for all groups.
 //
-// Where the way of mail depends on its sender (route_lookup.h), the window has *lanes*. A unit is
-// first put into the lane without a name, and moved when its message has been looked at. What a
-// lane that can't go on has no room for stays in the tables; the lane remembers from where on, and
-// the reading goes on behind it. Where all mail goes one way, the lane without a name is the only
-// one.
+// The window has a *lane* for each sender domain and route (route_lookup.h), and lanes take turns.
+// Units that a lane has no room for stay in the tables. The lane remembers their range, and reading
+// continues behind them, so one sender's backlog hides no other mail.
+//
+// Each due unit is in a window, in flight, in the range of its lane, or at or after read_to().
 //
 // Threads:  owned by the apply context; pure.
-// Lifetime: of the scheduler's map; a lane lives until DropLanes() or Clear().
+// Lifetime: of the scheduler's map; a lane lives until Drop(), DropIdleLanes() or Clear().
 #pragma once
 
 #include <absl/time/time.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <list>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -36,13 +38,21 @@ struct ReadyUnit {
   auto operator<=>(const ReadyUnit&) const = default;
 };
 
+inline const ReadyUnit kBeforeAllUnits{INT64_MIN, {}};
+
 struct Lane {
+  struct Range {
+    ReadyUnit first;
+    ReadyUnit last;
+  };
+
   std::string name;
-  Originator originator;  // One of those whose mail it has: their ways are the same.
-  Route route;            // Of a lane with a name; see Destination::RouteOf().
+  // One of those whose mail it has. Without a `route`, only its sender domain is set.
+  std::shared_ptr<const Originator> originator;
+  std::optional<Route> route;    // If routes depend on the originator; see Destination::RouteOf().
+  bool has_all_senders = false;  // Of a route that is closed. It has no window.
   std::set<ReadyUnit> window;
-  // The earliest of its ready units that may be in the tables alone.
-  std::optional<ReadyUnit> passed;
+  std::optional<Range> passed;  // Its units that may be in the tables alone.
 
   // Bookkeeping of the scheduler.
   bool waits = false;     // For a permit.
@@ -50,7 +60,8 @@ struct Lane {
   absl::Time closed_until = absl::InfinitePast();
   uint64_t closed_as_of = 0;  // AttemptPermits::backoffs_ended() then.
 
-  void PassOver(const ReadyUnit& unit) { passed = passed ? std::min(*passed, unit) : unit; }
+  void PassOver(const ReadyUnit& unit);
+  bool is_empty() const { return window.empty() && !passed; }
 };
 
 class Destination {
@@ -60,44 +71,42 @@ class Destination {
   const std::string& name() const { return key_.text(); }
   const LimitKey& key() const { return key_; }
 
-  // The lanes, by name.
-  std::map<std::string, Lane>& lanes() { return lanes_; }
-  Lane& unsorted() { return lanes_[""]; }
-  // Forgets those without units in the window; returns how many.
-  size_t DropLanes();
+  // The lanes, by name. None stays empty.
+  using Lanes = std::map<std::string, Lane, std::less<>>;
+  Lanes& lanes() { return lanes_; }
+  // For a lane without units in the window. Its range is read again.
+  void Drop(const Lane& lane);
+  // Drops those without units in the window. ReadAgain() reads their ranges again.
+  void DropIdleLanes();
 
-  // The window: the earliest ready units known, none of which is in flight.
-  bool Insert(const ReadyUnit& unit);  // Unsorted. False when it is in the window already.
-  bool Remove(const UnitKey& key);
-  ReadyUnit TakeFirst(Lane& lane);  // Its window must not be empty.
-  void MoveFirst(Lane& lane);       // From the unsorted ones, which has some.
-  size_t Trim(size_t units_max);    // Drops the latest; returns how many.
+  // The window: the earliest ready units of each lane, none of which is in flight.
+  void Insert(Lane& lane, const ReadyUnit& unit);  // It is not in the window.
+  bool Remove(const UnitKey& key);                 // May drop its lane.
+  ReadyUnit TakeFirst(Lane& lane);                 // Its window must not be empty.
+  size_t Trim(size_t units_max);                   // Drops the latest; returns how many.
   size_t Trim(Lane& lane, size_t units_max);
   void Clear();  // Forgets all lanes and what has been read.
   size_t window_units() const { return due_of_.size(); }
+  size_t filled_lanes() const { return filled_lanes_; }  // Those with units in the window.
   bool Contains(const UnitKey& key) const { return due_of_.contains(key); }
-  // The latest due time of the unsorted ones.
-  int64_t last_due_us() { return unsorted().window.empty() ? 0 : LastDue(unsorted()); }
 
-  // The tables may hold ready units that nobody has read.
+  // The tables may hold due units from read_to() on.
   bool more = false;
-  absl::Time refilled = absl::InfinitePast();
-  // All before this was read. nullopt: reading begins anew, as it does whenever nothing that was
-  // read is left in the tables.
-  std::optional<ReadyUnit> ReadTo() const;
-  // From `from` (nullopt: from the first one) to before `to` all is in the window or in flight, or
-  // was behind `to` before. `complete`: no unit is due behind it.
-  void OnRead(const std::optional<ReadyUnit>& from, const ReadyUnit& to, bool complete);
+  absl::Time refilled = absl::InfinitePast();  // When a read last found no more.
+  const ReadyUnit& read_to() const { return read_to_; }
+  // The units from `from` to before `to` are about to be offered to their lanes.
+  void OnRead(const ReadyUnit& from, const ReadyUnit& to);
   // Units that were read are left in the tables.
   bool HasPassed() const;
-  // It became ready, and there is no room for it.
-  void LeaveUnread(const ReadyUnit& unit);
+  // It is ready, and in no lane.
+  void LeaveUnread(const ReadyUnit& unit) { read_to_ = std::min(read_to_, unit); }
   // Time has passed: units may have become due, and what was forgotten is to be read again.
-  void ReadAgain();
+  void ReadAgain(absl::Time now);
+  absl::Time read_again;  // When that was called, or it became active.
 
   void SetRoute(Route route);
   const Route& route() const { return route_; }  // Of all its mail.
-  const Route& RouteOf(const Lane& lane) const { return lane.name.empty() ? route_ : lane.route; }
+  const Route& RouteOf(const Lane& lane) const { return lane.route ? *lane.route : route_; }
   const DestinationLimits& limits() const { return route_.limits; }
 
   // How many more attempts could begin if all that matters is this group. Of those in flight only
@@ -121,6 +130,8 @@ class Destination {
   uint32_t granted_in_turn = 0;
   uint32_t overtaken = 0;  // At the head of its line, since its last grant.
   bool waits_for_permit = false;
+  // The limit within its receiver that its only lane has waited for last.
+  std::optional<LimitKey> waits_for_scope;
   std::string served;  // The lane that had its turn last.
   // All lanes that it had were closed until then, as of AttemptPermits::backoffs_ended().
   absl::Time closed_until = absl::InfinitePast();
@@ -134,13 +145,14 @@ class Destination {
     Lane* lane = nullptr;
   };
 
-  static int64_t LastDue(const Lane& lane) { return lane.window.rbegin()->due_us; }
+  void Erase(Lane& lane, std::set<ReadyUnit>::iterator unit);
 
   const LimitKey key_;
   Route route_;
-  std::map<std::string, Lane> lanes_;
+  Lanes lanes_;
   std::map<UnitKey, Known> due_of_;  // The units of all windows by key.
-  std::optional<ReadyUnit> read_to_;
+  size_t filled_lanes_ = 0;
+  ReadyUnit read_to_ = kBeforeAllUnits;
   std::optional<ReadyUnit> forgotten_;  // The first that belongs to a lane that was dropped.
   uint32_t in_flight_ = 0;
 };

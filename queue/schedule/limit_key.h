@@ -32,12 +32,17 @@ class LimitKey {
   static LimitKey Receiver(std::string id, std::string_view pool) {
     return LimitKey(std::move(id.append(1, '\n').append(pool).append(kReceiverMark)));
   }
+  // The part of a receiver's limits that covers only some mail. `scope` is not empty.
+  LimitKey Within(std::string_view scope) const {
+    return LimitKey(std::string(text_).insert(text_.find('\n') + 1, std::string(scope) + '\t'));
+  }
   static LimitKey FromText(std::string text) { return LimitKey(std::move(text)); }
 
   const std::string& text() const { return text_; }
   bool is_next_hop() const { return text_.ends_with(kNextHopMark); }
   bool is_stream() const { return text_.ends_with(kStreamMark); }
   bool is_receiver() const { return text_.ends_with(kReceiverMark); }
+  bool is_scope() const { return is_receiver() && text_.find('\t') != std::string::npos; }
   std::string_view name() const {
     const std::string_view text = text_;
     if (is_receiver()) return text.substr(0, text.find('\n'));

@@ -87,6 +87,7 @@ struct PermitWait {
   absl::Duration until;          // Since boot; with kBackoff, kRate and kPaused. Infinite: unknown.
   std::string answer;            // What the last attempt heard, if that is why.
   uint32_t connections_max = 0;  // With kConnections: the policy's limit, if that is why.
+  std::string scope = {};        // Scope::Text(), if the receiver's limit covers only some mail.
 };
 
 // A connection that was left open and is one too many since the allowance shrank.

@@ -120,7 +120,8 @@ TEST(PriorityTest, AllSubqueuesAreDeliveredAndLeaveNoRows) {
   EXPECT_EQ(bench.queue.tables().Scan(range.from, range.to, 10, visit).rows, 0u);
 }
 
-TEST(PriorityTest, ANewLeaderFindsOtherMailWithoutReadingTheBulkMail) {
+// A tick reads a bounded part of the bulk mail, to find its other senders.
+TEST(PriorityTest, ANewLeaderFindsOtherMailBeforeItHasReadTheBulkMail) {
   PriorityBench bench;
   bench.routes.limits.concurrency_max = 2;
   bench.Queue(3000, News());
@@ -128,7 +129,7 @@ TEST(PriorityTest, ANewLeaderFindsOtherMailWithoutReadingTheBulkMail) {
   bench.Queue(1, {});
   bench.ChangeLeader();
   EXPECT_EQ(bench.Tick(), (PriorityBench::Counts{{"", 1}, {"resets", 1}}));
-  EXPECT_LT(bench.queue.tables().counts().rows_scanned, 250u);
+  EXPECT_LT(bench.queue.tables().counts().rows_scanned, 1250u);
 }
 
 TEST(PriorityTest, BulkMailKeepsATenthOfTheGrants) {

@@ -2,9 +2,9 @@
 // ReceiverLimits has a node's AdaptiveLimit for each source address at each receiver, and counts
 // their connections. The source address is chosen only after the grant, so there are two steps:
 //
-//   if (limits.Room(receiver, stream) > 0) limits.Reserve(receiver);  // The scheduler grants.
-//   limits.Release(receiver.id);
-//   if (limits.HasRoom(receiver, source)) lease = limits.Begin(receiver, source, slot);
+//   if (limits.Room(receiver, stream) > 0) limits.Reserve(receiver, mail);  // The scheduler grants.
+//   limits.Release(receiver.id, mail);
+//   if (limits.HasRoom(receiver, source, mail)) lease = limits.Begin(receiver, source, slot, mail);
 //   verdict = limits.End(lease, feedback);
 //
 // A connection belongs to a slot of AttemptPermits, and a receiver counts idle ones too. At the
@@ -12,7 +12,7 @@
 // The empty source is the node's own address.
 //
 // Threads: owned by the apply context; pure. Times are since boot.
-// Limits:  remembers kReceiversMax receivers, besides those with attempts.
+// Limits:  remembers kReceiversMax receivers and throttles, besides those with attempts.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -22,23 +22,26 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
-#include "queue/schedule/adaptive_limit.h"
 #include "queue/schedule/permit_types.h"
 #include "queue/schedule/receiver_types.h"
 
 namespace holdfast::queue {
+
+class AdaptiveLimit;
 
 class ReceiverLimits {
  public:
   static constexpr size_t kReceiversMax = 20'000;
 
   // An idle connection stays open for `idle_lifetime`.
-  explicit ReceiverLimits(absl::Duration idle_lifetime) : idle_lifetime_(idle_lifetime) {}
+  explicit ReceiverLimits(absl::Duration idle_lifetime);
+  ~ReceiverLimits();
 
   void Advance(absl::Duration now);
   absl::Duration now() const { return now_; }
@@ -46,24 +49,39 @@ class ReceiverLimits {
   // How many more attempts may be granted. A stream has the addresses of its last SetSources().
   // Other mail (the stream "") has the node's own, unless that was called a moment ago.
   uint32_t Room(const Receiver& receiver, const std::string& stream);
-  void Reserve(const Receiver& receiver) { ++FindOrAdd(receiver).reserved; }
-  void Release(const std::string& id);
+  // The same for each throttle that covers this mail but not all mail, narrowest first. The first
+  // one without room is the last.
+  struct ScopeRoom {
+    Scope scope;
+    uint32_t room = 0;
+  };
+  std::vector<ScopeRoom> RoomInScopes(const std::string& id, const std::string& stream,
+                                      const Scope& mail);
+  void Reserve(const Receiver& receiver, const Scope& mail);
+  void Release(const std::string& id, const Scope& mail);
   // Many messages wait for Room().
   void OnBacklog(const std::string& id);
   // Why there is no room. kBackoff only if the wait is long. `answer` is the last throttling reply.
-  PermitWait WaitAt(const std::string& id, const std::string& stream) const;
+  PermitWait WaitAt(const std::string& id, const std::string& stream, const Scope& mail) const;
+  bool HasThrottled(const std::string& id) const;
+  // For all mail.
   absl::Duration ClosedUntil(const std::string& id, const std::string& stream) const;
 
   void SetSources(const Receiver& receiver, const std::string& stream,
                   std::vector<UsableSource> sources);
-  bool HasRoom(const Receiver& receiver, const std::string& source);
-  ReceiverLease Begin(const Receiver& receiver, const std::string& source, const SlotName& slot);
+  bool HasRoom(const Receiver& receiver, const std::string& source, const Scope& mail);
+  ReceiverLease Begin(const Receiver& receiver, const std::string& source, const SlotName& slot,
+                      const Scope& mail);
   ThrottleVerdict End(const ReceiverLease& lease, const ReceiverFeedback& feedback);
-  // The reference is valid until the next call.
-  AdaptiveLimit& LimitOf(const Receiver& receiver, const std::string& source);
-
+  // Of the throttle that delays this mail most; without `mail`, of the one refused last.
+  ThrottleState ThrottleOf(const std::string& id, const std::string& source,
+                           const Scope* mail = nullptr) const;
+  // Positive if a retry for this mailbox must leave the next probe to mail that was not refused.
+  absl::Duration RepeatWait(const std::string& id, const std::string& source, const Scope& mail,
+                            uint64_t mailbox) const;
   // See AdaptiveLimit.
-  void OnDomain(const std::string& id, uint64_t domain);
+  void Adopt(const Receiver& receiver, const std::string& source, double rate, double full_rate);
+
   // Forgets what the receiver has said. Returns whether it had throttled.
   bool Reset(const std::string& id);
   // The policy has changed: its bounds are read again, and configured hosts are probed at once.
@@ -84,6 +102,7 @@ class ReceiverLimits {
   absl::Duration BacklogTime(const std::string& id) const;
   // Whether more source addresses would deliver this node's mail sooner.
   bool HasBacklog() const { return now_ < backlog_until_; }
+  // One for each source address, and one for each of its throttles that holds mail back.
   std::vector<ReceiverState> States(const std::string& id) const;
   // Of the receivers that were used in the last minute or are closed, ordered by id.
   std::vector<ReceiverState> States() const;
@@ -97,12 +116,11 @@ class ReceiverLimits {
     absl::Duration since = {};  // Its last attempt began or ended.
   };
   struct Source {
-    AdaptiveLimit limit;
+    std::unique_ptr<AdaptiveLimit> limit;
     std::vector<Connection> connections = {};
     uint32_t busy = 0;
     absl::Duration used = -absl::InfiniteDuration();
-    absl::Duration full_at = -absl::InfiniteDuration();     // Mail waited for a connection.
-    absl::Duration limited_at = -absl::InfiniteDuration();  // Mail waited for the rate or a probe.
+    absl::Duration full_at = -absl::InfiniteDuration();  // Mail waited for a connection.
   };
   struct Stream {
     std::vector<UsableSource> sources;
@@ -112,7 +130,7 @@ class ReceiverLimits {
     Receiver receiver;
     std::map<std::string, Source> sources;
     std::map<std::string, Stream> streams;
-    uint32_t reserved = 0;
+    std::vector<Scope> reserved;
     absl::Duration used;
     absl::Duration waited_at = -absl::InfiniteDuration();
     absl::Duration backlog_since;
@@ -126,14 +144,20 @@ class ReceiverLimits {
 
   Entry& FindOrAdd(const Receiver& receiver);
   static Source& SourceOf(Entry& entry, const std::string& source);
-  // Of the stream's sources, the one that opens first; nullptr if one of them is new.
-  const Source* BestSource(const std::string& id, const std::string& stream) const;
+  const Source* FindSource(const std::string& id, const std::string& source) const;
+  // nullptr if they are unknown.
+  const std::vector<UsableSource>* SourcesOf(const Entry& entry, const std::string& stream) const;
+  // Of the stream's sources, the one that opens first for this mail; nullptr if one of them is new.
+  const Source* BestSource(const std::string& id, const std::string& stream,
+                           const Scope& mail) const;
+  uint32_t StalledAt(const Source& source) const;
   uint32_t ConnectionsOf(const Entry& entry, const std::string& name, const Source& source) const;
   uint32_t RoomAt(Entry& entry, const std::string& name);
   void DropClosed(Source& source) const;
   uint64_t UsageHash(const std::string& id, const std::string& source) const;
   PeerUse PeerUseOf(const std::string& id, const std::string& source) const;
-  void Forget(absl::Duration unused_for, absl::Duration if_throttled);
+  // Returns how many receivers and throttles are left.
+  size_t Forget(absl::Duration unused_for, absl::Duration if_throttled);
 
   const absl::Duration idle_lifetime_;
   absl::Duration now_;

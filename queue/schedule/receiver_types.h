@@ -23,6 +23,30 @@ struct Receiver {
   absl::Duration recovery_interval = {};        // Zero: the policy sets none.
 };
 
+// The mail that a limit covers at one receiver. An empty member stands for any. The scope of one
+// attempt has both.
+struct Scope {
+  std::string sender = {};  // See queue/state/sender_domain.h.
+  std::string domain = {};  // The destination.
+
+  bool is_all() const { return sender.empty() && domain.empty(); }
+  bool is_narrowest() const { return !sender.empty() && !domain.empty(); }
+  bool Covers(const Scope& mail) const {
+    return (sender.empty() || sender == mail.sender) && (domain.empty() || domain == mail.domain);
+  }
+  // The same if the sender or the domain of that mail may be unknown, and empty.
+  bool MayCover(const Scope& mail) const {
+    return Covers(
+        {mail.sender.empty() ? sender : mail.sender, mail.domain.empty() ? domain : mail.domain});
+  }
+  // Such as "mail from a.example to b.example".
+  std::string Text() const {
+    return (is_all() ? "all mail" : "mail") + (sender.empty() ? "" : " from " + sender) +
+           (domain.empty() ? "" : " to " + domain);
+  }
+  friend bool operator==(const Scope&, const Scope&) = default;
+};
+
 // A source address that a stream may use at a receiver.
 struct UsableSource {
   std::string source;
@@ -43,6 +67,7 @@ struct ReceiverLease {
   std::string source;
   SlotName slot;
   absl::Duration began;
+  Scope mail = {};
   bool may_be_open = false;  // The slot may have a connection there from this address.
   // The connection of this slot must be closed before a new one is opened.
   std::optional<SlotName> close_first = std::nullopt;
@@ -59,12 +84,21 @@ struct Deferral {
   enum class Words : uint8_t { kUnknown, kLimit, kOther };
   Stage stage = Stage::kLater;
   Words words = Words::kUnknown;
-  bool ends_session = false;     // 421.
+  bool ends_session = false;  // 421.
+  // With kLimit, the limit that its words name.
+  enum class Limit : uint8_t { kUnclear, kRate, kConnections };
+  Limit limit = Limit::kUnclear;
   bool blocks_address = false;   // With kOther.
   uint32_t messages_before = 0;  // On the same connection.
   bool was_repeated = false;     // On a new connection of the same attempt.
   uint64_t signature = 0;        // Of its command, codes and first words; never 0.
   std::string text = {};
+
+  bool names_connections() const { return limit == Limit::kConnections; }
+  // It may as well be greylisting, or a fault at the receiver.
+  bool is_doubtful() const {
+    return words == Words::kUnknown && !ends_session && stage != Stage::kGreeting;
+  }
 };
 
 // What one attempt has seen at its receiver.
@@ -76,7 +110,6 @@ struct ReceiverFeedback {
   // Also if another host then accepted the mail.
   std::optional<Deferral> deferral = std::nullopt;
   uint64_t mailbox = 0;   // A hash of the first recipient.
-  uint64_t domain = 0;    // A hash of the destination.
   uint32_t attempts = 0;  // Earlier ones of this mail, and those of them that used no retry step.
   uint32_t extra_attempts = 0;
 };
@@ -89,7 +122,6 @@ enum class Throttling : uint8_t {
   kRate,
   kUnavailable,  // No session works. It may be a rate limit, an outage or this node's network.
   kOneMailbox,   // A limit that no other mail has met yet.
-  kOneDomain,    // A limit for a domain whose mail the receiver has never accepted.
 };
 
 struct ThrottleVerdict {
@@ -99,6 +131,18 @@ struct ThrottleVerdict {
   std::optional<absl::Duration> wait = std::nullopt;
   bool lowered_rate = false;
   bool may_be_path_failure = true;  // Other nodes are to compare their view with ours.
+};
+
+// What slows some mail from one source address.
+struct ThrottleState {
+  Scope scope = {};
+  double rate = 0;       // Messages per second; 0: the mail is not throttled.
+  double full_rate = 0;  // Of the address before it was throttled; 0 if it never was.
+  uint32_t rounds = 0;   // Of refusals since the last delivery.
+  absl::Duration wait_until = -absl::InfiniteDuration();
+  std::string reply = {};
+
+  bool is_closed() const { return rounds > 1; }
 };
 
 // The adaptive limit of one source address at one receiver on this node, for operators.
@@ -122,6 +166,7 @@ struct ReceiverState {
   double delivery_rate = 0;        // Messages per second over about the last ten seconds.
   absl::Duration next_probe = {};  // With kClosed.
   std::string reply = {};          // The last throttling reply, if any.
+  Scope scope = {};                // With kRate and kClosed.
 };
 
 }  // namespace holdfast::queue

@@ -22,6 +22,7 @@ struct Originator {
   std::string sender;  // The reverse-path; empty for <>.
   std::string user;    // The SMTP AUTH user, or empty.
   Subqueue subqueue = {};
+  std::string sender_domain = {};  // See queue/state/sender_domain.h; empty if unknown.
 };
 
 // The adaptive limits that mail waits for.

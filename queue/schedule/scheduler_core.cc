@@ -10,7 +10,7 @@ namespace {
 // Ring entries examined to find one that can yield its slot.
 constexpr int kYieldersLookedAt = 16;
 // The most slots taken from other destinations per tick, when each newly active destination has to
-// read its messages (with lanes).
+// read its mail to find out that it must wait.
 constexpr int kSlotsTakenPerTick = 20;
 // All due mail of a destination was in flight at its last check, at most this long ago.
 constexpr absl::Duration kLookAgain = absl::Seconds(5);
@@ -93,7 +93,7 @@ void Scheduler::Core::SetRoutes(Destination& destination) {
   Unpark(destination);
   destination.SetRoute(RouteOf(destination.name()));
   for (auto& [name, lane] : destination.lanes()) {
-    if (!name.empty()) lane.route = RouteOf(destination.name(), &lane.originator);
+    if (lane.route) lane.route = RouteOf(destination.name(), lane.originator.get());
   }
 }
 
@@ -150,7 +150,7 @@ void Scheduler::Core::GiveBack(InFlight& attempt, const AttemptEnded& ended) {
   }
   if (const auto to = std::exchange(attempt.receiver, nullptr)) {
     if (std::exchange(attempt.has_reservation, false))
-      permits_.receivers().Release(to->receiver.id);
+      permits_.receivers().Release(to->receiver.id, attempt.mail);
     permits_.OnMoreAllowed(to->key);
   }
   if (attempt.slot) {
@@ -195,9 +195,10 @@ std::optional<uint32_t> Scheduler::Core::TakeNextHop(const UnitKey& key, uint64_
     Unpark(*destination);
     destination->SetRoute(RouteOf(destination->name()));
     for (auto& [name, lane] : destination->lanes()) {
-      const std::optional<NextHopLimits>& next_hop = lane.route.next_hop;
+      if (!lane.route) break;
+      const std::optional<NextHopLimits>& next_hop = lane.route->next_hop;
       const bool is_other = !next_hop || (held && next_hop->key == held->first);
-      if (!name.empty() && is_other) lane.route = RouteOf(destination->name(), &lane.originator);
+      if (is_other) lane.route = RouteOf(destination->name(), lane.originator.get());
     }
     // The next grant can use a connection that is open already, which saves a TLS handshake. Under
     // a rate limit, that grant would count as a second message.
@@ -227,7 +228,7 @@ bool Scheduler::Core::EnterReceiver(const UnitKey& key, uint64_t attempt_id,
   InFlight& attempt = found->second;
   attempt.rescheduled = true;  // If it gets no lease.
   if (std::exchange(attempt.has_reservation, false)) {
-    permits_.receivers().Release(attempt.receiver->receiver.id);
+    permits_.receivers().Release(attempt.receiver->receiver.id, attempt.mail);
     permits_.OnMoreAllowed(attempt.receiver->key);
   }
   if (attempt.receiver != nullptr && attempt.receiver->receiver.id == id) return true;
@@ -241,6 +242,12 @@ const LimitKey* Scheduler::Core::FullHop(const Route& route,
                                          const std::map<LimitKey, uint32_t>& full) {
   if (route.receiver != nullptr && full.contains(route.receiver->key)) return &route.receiver->key;
   return route.next_hop && full.contains(route.next_hop->key) ? &route.next_hop->key : nullptr;
+}
+
+const LimitKey* Scheduler::Core::FullHop(const Destination& destination,
+                                         const std::map<LimitKey, uint32_t>& full) {
+  const std::optional<LimitKey>& scope = destination.waits_for_scope;
+  return scope && full.contains(*scope) ? &*scope : FullHop(destination.route(), full);
 }
 
 void Scheduler::Core::Park(Destination& destination, const LimitKey& line, bool at_front) {
@@ -272,7 +279,7 @@ bool Scheduler::Core::FreeRingSlot(const Destination* asking) {
   const auto is_shorter = [](const auto& one, const auto& other) {
     return one.second.size() < other.second.size();
   };
-  const auto line = from_served_only ? parked_.find(*FullHop(asking->route(), waits_for_))
+  const auto line = from_served_only ? parked_.find(*FullHop(*asking, waits_for_))
                                      : std::max_element(parked_.begin(), parked_.end(), is_shorter);
   Destination* found = find_in(ring_.begin(), ring_.end());
   if (found == nullptr && line != parked_.end()) {
@@ -288,7 +295,6 @@ bool Scheduler::Core::FreeRingSlot(const Destination* asking) {
 
 bool Scheduler::Core::Activate(const std::string& name, bool may_take) {
   if (active_ >= options_.destinations_active_max) {
-    if (by_originator_ && slots_taken_ >= kSlotsTakenPerTick) return false;
     if (!may_take || !FreeRingSlot(Find(name))) return false;
   }
   Destination& destination = FindOrAdd(name);
@@ -299,6 +305,7 @@ bool Scheduler::Core::Activate(const std::string& name, bool may_take) {
   destination.closed_until = absl::InfinitePast();
   destination.next_expiry_check = absl::InfinitePast();
   destination.more = true;
+  destination.read_again = now_;
   destination.granted_in_turn = 0;
   destination.place = ring_.insert(ring_.end(), &destination);
   return true;
@@ -371,21 +378,16 @@ void Scheduler::Core::OnDue(const UnitDue& event, absl::Time now) {
       const absl::Duration rest = BackoffOf(destination->key(), destination->route(), permits_);
       if (rest > absl::ZeroDuration()) return SweepAfter(now + rest, now);
     }
-    if (!Activate(event.destination, false)) {
+    // A throttled sender may have mail for more destinations than the ring holds.
+    const bool may_take = !throttled_senders_.empty() && !event.sender_domain.empty() &&
+                          !throttled_senders_.contains(event.sender_domain);
+    if (!Activate(event.destination, may_take)) {
       if (event.due < now - kRowsLate) sweep_all_ = absl::InfinitePast();
       return;
     }
     destination = Find(event.destination);
   }
-  // Append to the window only if no unit in the tables comes in between.
-  const bool in_order =
-      by_originator_ || !destination->more || unit.due_us < destination->last_due_us();
-  if (is_in_flight || !HasRoomFor(*destination) || !in_order) {
-    destination->LeaveUnread(unit);
-    destination->more = true;
-    return;
-  }
-  if (destination->Insert(unit)) ++window_units_;
+  if (!is_in_flight) OfferKnown(*destination, unit, event.sender_domain, nullptr);
 }
 
 void Scheduler::Core::OnGone(const UnitGone& event) {
@@ -417,21 +419,9 @@ void Scheduler::Core::WakeAsked(const TablesReader& reader) {
   const auto asked = std::exchange(asked_, {});
   if (asked.size() > kAskedMax) return permits_.WakeUpAll();
   for (const auto& [key, destination] : asked) {
-    const Route route = route_lookup_.Of(destination, OriginatorOf(key, reader));
+    const Route route = route_lookup_.Of(destination, *OriginatorOf(key, reader));
     permits_.route_backoffs().WakeUp(route.name);
     if (route.next_hop) permits_.WakeUp(route.next_hop->key);
-  }
-}
-
-// Returns a unit that is still or again ready. With lanes, the scan may already have passed it.
-void Scheduler::Core::PutBack(const std::string& name, const ReadyUnit& unit) {
-  Destination* const destination = Find(name);
-  if (destination == nullptr || !destination->active || !by_originator_) return;
-  if (!HasRoomFor(*destination)) {
-    destination->LeaveUnread(unit);
-    destination->more = true;
-  } else if (destination->Insert(unit)) {
-    ++window_units_;
   }
 }
 
@@ -449,14 +439,13 @@ bool Scheduler::Core::OnAttemptEnded(const AttemptEnded& ended) {
   const bool is_served = is_due && attempt.rescheduled && leading_ && destination != nullptr &&
                          (destination->active || Activate(attempt.destination, false));
   if (is_due && !is_served) sweep_all_ = absl::InfinitePast();
-  if (attempt.ready) PutBack(attempt.ready->first, attempt.ready->second);
+  Destination* const ready_at = attempt.ready ? Find(attempt.ready->first) : nullptr;
+  if (ready_at != nullptr && ready_at->active) {
+    OfferKnown(*ready_at, attempt.ready->second, attempt.mail.sender, attempt.originator);
+  }
   if (destination == nullptr) return true;
   destination->OnEnd();
-  if (!destination->active || (!by_originator_ && attempt.ready)) {
-    destination->refilled = absl::InfinitePast();
-    // Units that the outcome made due again are in the tables.
-    destination->more = destination->active;
-  }
+  if (!destination->active) destination->refilled = absl::InfinitePast();
   if (destination->active && IsInBackoff(*destination)) {
     Deactivate(*destination);
   } else {
@@ -467,11 +456,12 @@ bool Scheduler::Core::OnAttemptEnded(const AttemptEnded& ended) {
 
 void Scheduler::Core::OnPauses() {
   if (!subqueue_.is_default()) stream_limits_ = route_lookup_.StreamLimits(subqueue_.stream);
-  const bool had_lanes = std::exchange(by_originator_, route_lookup_.DependsOnOriginator());
+  const bool had_routes = std::exchange(by_originator_, route_lookup_.DependsOnOriginator());
+  for (auto& [key, attempt] : in_flight_) attempt.originator = nullptr;
   while (!parked_.empty()) Unpark(*parked_.begin()->second.front());
   for (auto& [name, destination] : destinations_) {
     destination.closed_until = absl::InfinitePast();
-    if (had_lanes || by_originator_) {  // The grouping is no longer known.
+    if (had_routes || by_originator_) {  // The grouping is no longer known.
       window_units_ -= destination.window_units();
       destination.Clear();
     }
@@ -486,6 +476,7 @@ std::vector<Grant> Scheduler::Core::Tick(absl::Time now, const TablesReader& rea
                                          size_t room) {
   std::vector<Grant> grants;
   room_ = room;
+  now_ = now;
   if (route_lookup_.DependsOnOriginator() != by_originator_) OnPauses();
   WakeAsked(reader);
   // Sweeps have skipped what was in backoff, whichever group's attempt found it reachable.
@@ -495,12 +486,14 @@ std::vector<Grant> Scheduler::Core::Tick(absl::Time now, const TablesReader& rea
   expiry_checks_ = 0;
   if (sweep) {
     slots_taken_ = 0;
-    originator_reads_ = 0;
+    reads_ = 0;
     Destination* const first = Find(std::exchange(resume_from_, ""));
     if (first != nullptr && first->active && !first->parked_at) {
       ring_.splice(ring_.end(), ring_, ring_.begin(), first->place);
     }
     SweepWakes(now, reader, &grants);
+    ReadAhead(now, reader);
+    throttled_senders_.clear();
   }
   GrantInTurn(now, reader, &grants);
   return grants;
@@ -587,19 +580,21 @@ bool Scheduler::Core::SweepRow(const std::string& key, const std::string& name, 
   if (destination->active) {
     ++swept_active_;
     if (destination->waits_for_permit && now >= destination->next_expiry_check &&
-        (by_originator_ || !ThrottlingOf(destination->route()).empty())) {
+        (by_originator_ || IsThrottled(destination->route()))) {
       GrantExpired(*destination, now, reader, grants);
     }
     return true;
   }
   // All its due mail was in flight at the last check.
   if (destination->in_flight() > 0 && now - destination->refilled < kLookAgain) return true;
-  if (Activate(name, true)) return true;
+  // Only its rows show whether a destination has mail that can proceed.
+  const bool needs_reads = by_originator_ || !throttled_senders_.empty();
+  if (Activate(name, !needs_reads || slots_taken_ < kSlotsTakenPerTick)) return true;
   // Many destinations behind one next hop must not hide later rows from the sweep.
   const bool passed_over = IsBehindFullHop(*destination);
   if (passed_over) {
     ++passed_over_;
-    passed_hops_.insert(*FullHop(destination->route(), waits_for_));
+    passed_hops_.insert(*FullHop(*destination, waits_for_));
     if (passed_from_.empty()) passed_from_ = key;
   }
   Settle(*destination);

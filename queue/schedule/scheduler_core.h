@@ -1,7 +1,7 @@
 // queue/schedule/scheduler_core.h
 // The implementation of Scheduler for one subqueue: scheduler_core.cc tracks which destinations
-// have work (leadership, events, the index of due destinations), scheduler_turns.cc gives each
-// its turn, and scheduler_deadlines.cc finds mail that cannot wait for it.
+// have work (leadership, events, the index of due destinations), scheduler_windows.cc reads
+// their mail into lanes, scheduler_turns.cc gives each its turn, and scheduler_deadlines.cc finds mail that cannot wait for it.
 // Threads: as Scheduler.
 #pragma once
 
@@ -86,6 +86,8 @@ class Scheduler::Core {
     std::optional<uint32_t> slot;
     std::optional<std::pair<LimitKey, uint32_t>> next_hop;
     std::shared_ptr<const ReceiverRoute> receiver;
+    std::shared_ptr<const Originator> originator;  // Of its lane; null if lanes have changed.
+    Scope mail;
     bool has_reservation = false;  // At that receiver.
     bool rescheduled = false;  // It is to end unsent, and be granted again for an open connection.
     bool has_stream_message = false;  // It counts for the rate of its stream.
@@ -127,9 +129,12 @@ class Scheduler::Core {
   bool Activate(const std::string& name, bool may_take);
   // The route's receiver or next hop, if it is in `full`; otherwise nullptr.
   static const LimitKey* FullHop(const Route& route, const std::map<LimitKey, uint32_t>& full);
+  // The same for a destination, or the limit within the receiver that all its mail waits for.
+  static const LimitKey* FullHop(const Destination& destination,
+                                 const std::map<LimitKey, uint32_t>& full);
   // Whether one of them currently has no permit for this group.
   bool IsBehindFullHop(const Destination& destination) const {
-    return FullHop(destination.route(), waits_for_) != nullptr;
+    return FullHop(destination, waits_for_) != nullptr;
   }
   // Frees the ring slot of a destination that has had its turn or, unless `asking` (which may be
   // null) waits for a full next hop, of one that cannot proceed.
@@ -149,7 +154,6 @@ class Scheduler::Core {
   void Settle(Destination& destination);
   void StopRemembering(Destination& destination);
 
-  void PutBack(const std::string& name, const ReadyUnit& unit);
   void SweepWakes(absl::Time now, const TablesReader& reader, std::vector<Grant>* grants);
   std::string BeginSweep(absl::Time now);
   void EndSweep();
@@ -162,18 +166,34 @@ class Scheduler::Core {
   // Fills the ring with destinations that a sweep passed over.
   void ActivatePassedOver(absl::Time now, const TablesReader& reader);
 
-  // Lanes.
-  Originator OriginatorOf(const UnitKey& key, const TablesReader& reader) const;
-  Lane& LaneOf(Destination& destination, const UnitKey& key, const TablesReader& reader);
+  // Windows.
+  using OriginatorPtr = std::shared_ptr<const Originator>;
+  OriginatorPtr OriginatorOf(const UnitKey& key, const TablesReader& reader) const;
   bool IsClosed(const Destination& destination, Lane& lane, absl::Time now) const;
-  // Moves unsorted units to their lanes. Units whose lane is full stay in the tables.
-  void Sort(Destination& destination, absl::Time now, const TablesReader& reader);
-  // The number of units that a lane keeps while it waits for permits, to leave room for others.
-  static size_t ShareOf(Destination& destination, size_t units_max);
-  // The position from which to read units for a lane that could proceed but is empty.
-  std::optional<ReadyUnit> HungryFrom(Destination& destination, absl::Time now) const;
-  Lane* NextLane(Destination& destination, absl::Time now);
-  Lane* FindWorkInLanes(Destination& destination, absl::Time now, const TablesReader& reader);
+  // Gives a due unit to its lane. `originator` is needed if routes depend on it. False: there is no
+  // room for a further lane, and the unit stays unread.
+  bool Offer(Destination& destination, const ReadyUnit& unit, std::string_view sender_domain,
+             const OriginatorPtr& originator, absl::Time now);
+  // The same without reading. A unit whose lane is unknown stays unread.
+  void OfferKnown(Destination& destination, const ReadyUnit& unit, std::string_view sender_domain,
+                  const OriginatorPtr& originator);
+  Lane* FindOrAddLane(Destination& destination, std::string_view sender_domain,
+                      const OriginatorPtr& originator, absl::Time now);
+  // Whether the window has room for a unit, after lanes have given up what exceeds their share.
+  bool MakeRoom(Destination& destination);
+  // Offers some rows from `from` on, and counts them in `*reads`. False: a unit stayed unread.
+  bool Read(Destination& destination, ReadyUnit from, absl::Time now, const TablesReader& reader,
+            size_t* reads);
+  // Reads on until the lane has units. Returns the lane, or nullptr if it has none.
+  Lane* Refill(Destination& destination, Lane* lane, absl::Time now, const TablesReader& reader);
+  // Reads some units that are in no lane yet. False: there are none, or no room or reads are left.
+  bool ReadOn(Destination& destination, absl::Time now, const TablesReader& reader, size_t* reads);
+  // Reads to the end of all backlogs, over several ticks, to find the mail of other senders.
+  void ReadAhead(absl::Time now, const TablesReader& reader);
+  // The next lane that has a unit and may proceed.
+  Lane* NextLane(Destination& destination, absl::Time now, const TablesReader& reader);
+  // Whether the lane has to wait for a limit other than the destination's.
+  bool MustWait(Destination& destination, Lane& lane);
   void NoteClosed(Destination& destination, absl::Time now) const;
 
   void GrantExpired(Destination& destination, absl::Time now, const TablesReader& reader,
@@ -186,10 +206,11 @@ class Scheduler::Core {
   // When the unit fails without an attempt, if its route stays blocked.
   Deadline DeadlineOf(const Destination& destination, const ReadyUnit& unit, int64_t expires_us,
                       absl::Time now, const TablesReader& reader) const;
-  // The reply of a receiver that is throttling the route's mail, or "".
-  std::string ThrottlingOf(const Route& route) const;
-  void Refill(Destination& destination, const std::optional<ReadyUnit>& from, absl::Time now,
-              const TablesReader& reader);
+  // Whether the route's receiver has throttled any mail.
+  bool IsThrottled(const Route& route) const {
+    return route.receiver != nullptr &&
+           permits_.receivers().HasThrottled(route.receiver->receiver.id);
+  }
   // The number of units that one read puts into a window: an equal share of the bound.
   size_t WindowShare() const {
     return std::clamp<size_t>(options_.window_units_max / std::max<size_t>(active_, 1), 1,
@@ -197,8 +218,10 @@ class Scheduler::Core {
   }
   // Whether so many destinations are active that their windows are smaller.
   bool IsCrowded() const { return WindowShare() < options_.window_units_per_destination_max; }
-  void MakeRoom(const Destination& asking);
-  Lane* FindWork(Destination& destination, absl::Time now, const TablesReader& reader);
+  size_t LaneShare(const Destination& destination, const Lane& lane) const {
+    const size_t lanes = destination.filled_lanes() + (lane.window.empty() ? 1 : 0);
+    return std::max<size_t>(WindowShare() / lanes, 1);
+  }
   Turn TakeTurn(Destination& destination, absl::Time now, const TablesReader& reader,
                 std::vector<Grant>* grants);
   // Takes the permits and grants the lane's first unit, or returns the limit that lacks one.
@@ -214,11 +237,6 @@ class Scheduler::Core {
     return HasRoomFor(grants) && !stream_is_short_;
   }
   bool HasRoomFor(const std::vector<Grant>& grants) const { return grants.size() < room_; }
-  // Whether the destination's window can take another unit.
-  bool HasRoomFor(const Destination& destination) const {
-    return destination.window_units() < options_.window_units_per_destination_max &&
-           window_units_ < options_.window_units_max;
-  }
   // `permits` are those of the destination and its next hop. A grant without them needs no
   // connection.
   Grant MakeGrant(Destination& destination, const ReadyUnit& unit, const Route& route,
@@ -235,7 +253,7 @@ class Scheduler::Core {
   const Subqueue subqueue_;
   const LimitKey stream_key_;
   bool leading_ = false;
-  // The last result of RouteLookup::DependsOnOriginator(): windows have lanes.
+  // The last result of RouteLookup::DependsOnOriginator(): lanes have routes.
   bool by_originator_ = false;
   uint64_t& next_attempt_id_;
   uint64_t rng_;
@@ -247,7 +265,7 @@ class Scheduler::Core {
   bool stream_is_short_ = false;  // Its rate allows no further grant.
   int expiry_checks_ = 0;
   int slots_taken_ = 0;
-  size_t originator_reads_ = 0;  // Messages read to find their sender and user.
+  size_t reads_ = 0;  // See Read().
   // The first destination that found the read budget exhausted. The next tick begins with it.
   std::string resume_from_;
   // Units for which attempts were requested, and their destinations; if too many, all destinations.
@@ -256,6 +274,9 @@ class Scheduler::Core {
   // attempts that would begin there; and the same for the current round.
   std::map<LimitKey, uint32_t> waits_for_;
   std::map<LimitKey, uint32_t> lacking_;
+  // The sender domains that have waited for a limit within a receiver in this tick.
+  std::set<std::string> throttled_senders_;
+  absl::Time now_;                                              // Of the last tick.
   absl::node_hash_map<std::string, Destination> destinations_;  // Its order must have no effect.
   std::list<Destination*> ring_;        // Active destinations, in the order of service.
   std::list<Destination*> remembered_;  // Oldest first.

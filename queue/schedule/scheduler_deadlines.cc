@@ -17,26 +17,24 @@ constexpr int kExpiryChecksByOriginatorPerTick = 5;
 
 }  // namespace
 
-std::string Scheduler::Core::ThrottlingOf(const Route& route) const {
-  const ReceiverRoute* const to = route.receiver.get();
-  return to == nullptr ? "" : permits_.receivers().WaitAt(to->receiver.id, to->stream).answer;
-}
-
 Scheduler::Core::Deadline Scheduler::Core::DeadlineOf(const Destination& destination,
                                                       const ReadyUnit& unit, int64_t expires_us,
                                                       absl::Time now,
                                                       const TablesReader& reader) const {
-  Route own;
-  if (by_originator_) {
-    const Originator originator = OriginatorOf(unit.key, reader);
-    own = RouteOf(destination.name(), &originator);
-  }
+  const bool needs_message = by_originator_ || IsThrottled(destination.route());
+  const OriginatorPtr originator = needs_message ? OriginatorOf(unit.key, reader) : nullptr;
+  const Route own = by_originator_ ? RouteOf(destination.name(), originator.get()) : Route();
   const Route& route = by_originator_ ? own : destination.route();
   const DestinationLimits& limits = route.limits;
   const absl::Time accepted = unit.key.queue_id.time();
   const absl::Time expires = limits.expiry ? After(limits.paused, accepted, *limits.expiry)
                                            : absl::FromUnixMicros(expires_us);
-  if (std::string reply = ThrottlingOf(route); !reply.empty()) {
+  std::string reply;
+  if (const ReceiverRoute* const to = route.receiver.get(); to != nullptr && needs_message) {
+    const Scope mail{originator->sender_domain, destination.name()};
+    reply = permits_.receivers().WaitAt(to->receiver.id, to->stream, mail).answer;
+  }
+  if (!reply.empty()) {
     // Each is passed once, because the outcome makes the unit due later. A queue id is a little
     // older than the acceptance.
     const absl::Time warned =
@@ -48,7 +46,7 @@ Scheduler::Core::Deadline Scheduler::Core::DeadlineOf(const Destination& destina
     return {warns ? std::min(warned, ends) : ends, std::move(reply), true};
   }
   if (now < expires || destination.Contains(unit.key)) return {};
-  if (by_originator_ && BeginOf(destination, route, now) <= now) return {};
+  if (needs_message && BeginOf(destination, route, now) <= now) return {};
   const std::string why = BackoffReason(destination.key(), route, permits_);
   return {expires, why.empty() ? "the destination does not answer" : why};
 }
@@ -56,7 +54,9 @@ Scheduler::Core::Deadline Scheduler::Core::DeadlineOf(const Destination& destina
 void Scheduler::Core::GrantExpired(Destination& destination, absl::Time now,
                                    const TablesReader& reader, std::vector<Grant>* grants) {
   if (now < destination.next_expiry_check || !HasRoomFor(*grants)) return;
-  const int checks_max = by_originator_ ? kExpiryChecksByOriginatorPerTick : kExpiryChecksPerTick;
+  const int checks_max = by_originator_ || IsThrottled(destination.route())
+                             ? kExpiryChecksByOriginatorPerTick
+                             : kExpiryChecksPerTick;
   if (++expiry_checks_ > checks_max) return;
   std::vector<std::pair<ReadyUnit, int64_t>> due;
   const KeyRange range = DueRange(destination.name(), now, reader);

@@ -306,7 +306,7 @@ TEST(SchedulerTest, AMillionUnitsNeedNoMoreMemoryAndDelayNobody) {
   }
   EXPECT_GT(probes, 10u);
   // Every tick reads a bounded number of rows, whatever waits.
-  EXPECT_LE(bench.queue().tables().counts().rows_scanned, 97 * 400u);
+  EXPECT_LE(bench.queue().tables().counts().rows_scanned, 97 * 1250u);
 }
 
 TEST(SchedulerTest, ASweepDoesNotPassOverAllThatWasEverDelivered) {

@@ -72,8 +72,8 @@ bool Scheduler::Core::MakeRoom(Destination& destination) {
     return destination.window_units() < WindowShare() && window_units_ < options_.window_units_max;
   };
   if (has_room()) return true;
-  const size_t share = std::min(destination.window_units(), WindowShare()) /
-                       (destination.filled_lanes() + 1);
+  const size_t share =
+      std::min(destination.window_units(), WindowShare()) / (destination.filled_lanes() + 1);
   for (auto& [name, lane] : destination.lanes()) {
     window_units_ -= destination.Trim(lane, std::max<size_t>(share, lane.waits ? 0 : 1));
   }

@@ -34,7 +34,8 @@ class SenderTurnsTest : public ::testing::TestWithParam<uint32_t> {
   }
   void Queue(const std::string& sender, uint32_t count, const std::string& domain = "big.test") {
     for (uint32_t i = 0; i < count; ++i) {
-      const MessageSpec spec{.id = ++last_id_, .sender = "a@" + sender, .to = {"r@" + domain}, .at = now_};
+      const MessageSpec spec{
+          .id = ++last_id_, .sender = "a@" + sender, .to = {"r@" + domain}, .at = now_};
       sender_of_[testing::TestId(spec.id)] = sender;
       scheduler_->OnEvents(queue_.Enqueue(spec).events, AtSecond(now_));
     }
@@ -42,8 +43,11 @@ class SenderTurnsTest : public ::testing::TestWithParam<uint32_t> {
   // The receiver refuses this sender's mail to three domains, and for minutes to come.
   void Throttle(const std::string& sender) {
     ReceiverLimits& limits = permits_.receivers();
-    const Deferral refusal{.stage = Deferral::Stage::kMail, .words = Deferral::Words::kLimit,
-                           .limit = Deferral::Limit::kRate, .signature = 1, .text = "too fast"};
+    const Deferral refusal{.stage = Deferral::Stage::kMail,
+                           .words = Deferral::Words::kLimit,
+                           .limit = Deferral::Limit::kRate,
+                           .signature = 1,
+                           .text = "too fast"};
     for (int i = 0; i < 12; ++i) {
       permits_.Advance(absl::Seconds(now_ += 30));
       const Scope mail{sender, format("refused{}.test", i)};
@@ -63,7 +67,8 @@ class SenderTurnsTest : public ::testing::TestWithParam<uint32_t> {
         spec.attempt = grant.attempt_id;
         spec.at = now_;
         scheduler_->OnEvents(queue_.Outcome(spec).events, AtSecond(now_));
-        scheduler_->OnAttemptEnded({grant.key, grant.attempt_id, AttemptEnded::Kind::kAnswered, ""});
+        scheduler_->OnAttemptEnded(
+            {grant.key, grant.attempt_id, AttemptEnded::Kind::kAnswered, ""});
       }
     }
     return senders;
@@ -128,7 +133,8 @@ TEST_P(SenderTurnsTest, AllMailOfDrawnSendersLeavesOnceWithinTheBounds) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(Versions, SenderTurnsTest, ::testing::Values(6, kSenderDomainStateVersion));
+INSTANTIATE_TEST_SUITE_P(Versions, SenderTurnsTest,
+                         ::testing::Values(6, kSenderDomainStateVersion));
 
 TEST(SenderDomainTest, IsThatOfTheFromFieldOrElseOfTheReversePath) {
   command::Envelope envelope;

@@ -5,8 +5,6 @@
 #include <string_view>
 #include <tuple>
 
-#include "queue/schedule/tune.h"
-
 namespace holdfast::queue {
 namespace {
 
@@ -66,7 +64,7 @@ Scope Throttles::WiderScope(const Scope& mail) const {
     of_sender += one.scope.sender == mail.sender ? 1 : 0;
     is_one_domain &= one.scope.domain == mail.domain;
   }
-  if (senders.size() >= TUNE("SENDERS", kRefusedToWiden)) return {"", is_one_domain ? mail.domain : ""};
+  if (senders.size() >= kRefusedToWiden) return {"", is_one_domain ? mail.domain : ""};
   return {mail.sender, of_sender >= kRefusedToWiden ? "" : mail.domain};
 }
 
@@ -79,12 +77,12 @@ const Throttle* Throttles::OnRefusal(const Receiver& receiver, const Scope& mail
     AdaptiveRate::Refusal own = refusal;
     if (throttle.scope != mail) own.lasted = absl::ZeroDuration();
     throttle.rate.OnRefusal(receiver, own, now);
-    if (TUNE("TRACE", 0)) fprintf(stdout, "%8.2f   %p %s: rate %.2f round %u wait %.1f\n", absl::ToDoubleSeconds(now), (void*)this, throttle.scope.Text().c_str(), throttle.rate.rate(), throttle.rate.rounds(), absl::ToDoubleSeconds(throttle.rate.wait_until() - now));
     throttle.reply = deferral.text;
     throttle.signature = deferral.signature;
     for (Throttle& one : throttles_) {
       if (!one.scope.is_narrowest() || &one == &throttle) continue;
-      if (one.rate.rounds() > 0 && last_delivery < one.rate.refused_at()) one.rate.WaitLike(throttle.rate);
+      if (one.rate.rounds() > 0 && last_delivery < one.rate.refused_at())
+        one.rate.WaitLike(throttle.rate);
       if (throttle.scope.is_narrowest()) one.rate.YieldTo(throttle.rate);
     }
     return &throttle;

@@ -6,7 +6,8 @@
 //   - If there is none, it starts a throttle for its sender domain and recipient domain.
 //   - Three of those are evidence of a wider scope: one sender domain, one recipient domain, or all
 //     mail. A throttle that is too wide gets no further refusals, so its rate doubles until it ends.
-//   - While the receiver accepts nothing, the narrowest throttles share one probe.
+//   - The narrowest throttles may stand for one limit. So they wait for each other's first probes,
+//     and share one probe while the receiver accepts nothing.
 //
 // Threads: as its owner; pure. Times are since boot.
 // Limits:  kThrottlesMax; the one that was refused longest ago is dropped.

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -18,13 +19,14 @@ class TestRouteLookup final : public RouteLookup {
   std::function<std::optional<NextHopLimits>(std::string_view destination)> next_hop_of;
   // Of the sender's mail; if set, only `limits` is common to all senders.
   std::function<Route(const std::string& sender)> route_of;
+  std::shared_ptr<const ReceiverRoute> receiver;  // Of all mail, unless `route_of` is set.
   std::string limited_stream;
   DestinationLimits stream_limits;
 
   bool DependsOnOriginator() const override { return route_of != nullptr; }
   Route Of(std::string_view destination) const override {
     const bool is_known = next_hop_of && !route_of;
-    return {limits, is_known ? next_hop_of(destination) : std::nullopt, ""};
+    return {limits, is_known ? next_hop_of(destination) : std::nullopt, "", {}, receiver};
   }
   std::string LaneOf(std::string_view /*destination*/,
                      const Originator& originator) const override {

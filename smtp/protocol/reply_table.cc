@@ -494,7 +494,7 @@ constexpr ReplyRow kRows[] = {
     {kRate, "", "",
      "too many connections|maximum number of connections|too many concurrent|too many messages|"
      "rate limit|rate-limit|ratelimit|throttl|unusual rate|sending limit|sending quota|relay limit|"
-     "submissionquotaexceeded|submission quota"},
+     "submissionquotaexceeded|submission quota|submission rate"},
 
     // RFC 3207, RFC 4954 and RFC 5248. X.7.8 and X.7.9 are replies to AUTH, and mean other things
     // later. After the content, words about TLS may refer to what the message says.

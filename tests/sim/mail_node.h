@@ -97,6 +97,7 @@ class MailNode final : public NodeInside {
   void OnClosed(NodeId peer) override { gate_.OnClosed(peer); }
   void OnCall(NodeId peer, std::string request, raft::CallReply reply) override;
   void AfterApply() override { WakeIo(); }
+  void WakeIo();  // Runs the coroutines that can proceed.
 
   // The clock that the relay uses.
   const Clock& clock() const { return clock_; }
@@ -164,7 +165,6 @@ class MailNode final : public NodeInside {
   void MakeVerifier();
   void OnForeignLevel();
   node::RelayEdges Edges(Random luck);
-  void WakeIo();
 
   HostNode& node_;
   const MailCluster& cluster_;

@@ -181,7 +181,7 @@ MessageWaits QueueHandlers::WaitsOf(const AdminCall& call, GroupId group,
       if (unit.ended || mail.size() >= kDestinationsMax) continue;
       WaitingMail& one = mail[WaitName(view, unit.row.destination(), by_mailer)];
       one.destination = unit.row.destination();
-      if (by_mailer) one.mailer = MailerOf(view.row.envelope());
+      one.mailer = MailerOf(view.row.envelope());
     }
   }
   if (ids.empty()) return {};

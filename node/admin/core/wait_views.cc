@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
+#include "queue/state/sender_domain.h"
 
 namespace holdfast::node {
 namespace {
@@ -43,9 +44,10 @@ void SetWaitTarget(const WaitText& wait, Row* row) {
 
 std::string WaitName(const queue::MessageView& view, std::string_view destination, bool by_mailer) {
   const command::Envelope& envelope = view.row.envelope();
-  return by_mailer ? format("{}\n{}\n{}\n{}", destination, envelope.sender(), envelope.auth_user(),
+  const std::string name = format("{}\n{}", destination, queue::SenderDomainOf(envelope));
+  return by_mailer ? format("{}\n{}\n{}\n{}", name, envelope.sender(), envelope.auth_user(),
                             envelope.stream())
-                   : std::string(destination);
+                   : name;
 }
 
 void TellWait(const queue::MessageView& view, const MessageWaits& known, absl::Time now,

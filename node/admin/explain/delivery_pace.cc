@@ -9,6 +9,7 @@
 #include "node/replication/groups/queue_readers.h"
 #include "node/replication/peers/peer_gate.h"
 #include "queue/schedule/receiver_types.h"
+#include "queue/state/sender_domain.h"
 #include "queue/state/subqueue_rows.h"
 
 namespace holdfast::node {
@@ -39,18 +40,21 @@ std::pair<NodePace::Limit, std::string> AdaptiveLimitOf(const queue::ReceiverSta
   return {NodePace::NONE, ""};
 }
 
-NodePace PaceAtReceiver(ShareExchange& shares, const queue::Receiver& receiver, bool with_texts) {
+NodePace PaceAtReceiver(ShareExchange& shares, const queue::Receiver& receiver,
+                        const queue::Scope& mail, bool with_texts) {
   NodePace pace;
   pace.set_receiver_id(receiver.id);
   pace.set_receiver(receiver.name);
   for (const queue::ReceiverState& state : shares.permits().receivers().States(receiver.id)) {
+    if (!state.scope.MayCover(mail)) continue;
     const auto [limit, text] = AdaptiveLimitOf(state);
     pace.set_limit(std::max(pace.limit(), limit));
     if (limit != NodePace::CLOSED)
       pace.set_delivery_rate(pace.delivery_rate() + state.delivery_rate);
     if (!with_texts || text.empty()) continue;
-    pace.add_adaptive_limits(format("{} {} from {}{}{}", receiver.name, text,
+    pace.add_adaptive_limits(format("{} {} from {}{}{}{}", receiver.name, text,
                                     state.source.empty() ? "the node's address" : state.source,
+                                    state.scope.is_all() ? "" : ", for " + state.scope.Text(),
                                     state.reply.empty() ? "" : ": ", state.reply));
   }
   return pace;
@@ -121,10 +125,11 @@ void CountDueUnits(const queue::TablesReader& reader, const std::vector<std::str
 peer_call::Answer PacesHere(const NodeEnv& env, ShareExchange& shares,
                             const peer_call::Pace& question) {
   const std::shared_ptr<const PolicySnapshot> policy = env.policy.Current();
-  const queue::Originator originator{question.sender(), question.user(),
-                                     queue::Subqueue{question.bulk(), question.stream()}};
+  const queue::Originator originator{
+      question.sender(), question.user(), queue::Subqueue{question.bulk(), question.stream()},
+      question.sender_domain().empty() ? queue::SenderDomainOf(question.sender())
+                                       : question.sender_domain()};
   const bool with_texts = question.destinations_size() == 1;
-  std::map<std::string, NodePace> by_receiver;
   peer_call::Answer answer;
   peer_call::Pace& paces = *answer.mutable_pace();
   for (const std::string& destination : question.destinations()) {
@@ -135,9 +140,7 @@ peer_call::Answer PacesHere(const NodeEnv& env, ShareExchange& shares,
                                      : policy->RouteFor(destination);
     NodePace& pace = *paces.add_paces();
     if (const auto receiver = shares.next_hops().ReceiverOf(*policy, route, destination)) {
-      const auto [known, is_new] = by_receiver.try_emplace(receiver->id);
-      if (is_new) known->second = PaceAtReceiver(shares, *receiver, with_texts);
-      pace = known->second;
+      pace = PaceAtReceiver(shares, *receiver, {originator.sender_domain, destination}, with_texts);
     }
     if (const auto next_hop = shares.next_hops().For(*policy, route, destination)) {
       pace.set_next_hop(std::string(next_hop->key.name()));

@@ -14,6 +14,7 @@
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/pools/source_selector.h"
 #include "node/replication/groups/queue_readers.h"
+#include "queue/state/sender_domain.h"
 #include "queue/state/subqueue_rows.h"
 
 namespace holdfast::node {
@@ -276,6 +277,7 @@ std::optional<MailingOutlook> GatherEstimate(const MailingEstimator::Parts& part
   peer_call::Pace question;
   for (const auto& [destination, waiting] : sample.due) question.add_destinations(destination);
   question.set_sender(envelope.sender());
+  question.set_sender_domain(queue::SenderDomainOf(envelope));
   question.set_user(envelope.auth_user());
   question.set_stream(envelope.stream());
   question.set_bulk(envelope.bulk());

@@ -91,7 +91,8 @@ WaitText TextOf(const queue::LimitKey& key, const queue::PermitWait& wait, absl:
                 absl::Duration since_boot) {
   if (wait.why == queue::PermitWait::Why::kNothing) return {};
   const std::string_view kind = key.is_next_hop() ? "next hop " : key.is_stream() ? "stream " : "";
-  const std::string name = format("{}{}", kind, key.name());
+  const std::string name =
+      format("{}{}{}{}", kind, key.name(), wait.scope.empty() ? "" : " for ", wait.scope);
   const std::string setting = SettingOfWait(key, wait);
   WaitText text = WordsOf(name, setting, wait, NextWholeSecond(now + (wait.until - since_boot)));
   text.delay.set_kind(DelayKindOf(key, wait.why));

@@ -22,6 +22,7 @@
 #include "node/security/domains/domain_signer.h"
 #include "queue/schedule/limit_key.h"
 #include "queue/schedule/route_lookup.h"
+#include "queue/state/sender_domain.h"
 
 namespace holdfast::node {
 namespace {
@@ -254,7 +255,8 @@ absl::Status RouteExplainer::AddLimitLines(const PolicySnapshot& policy,
                                            admin::ExplainResponse* response, WaitText* wait) const {
   std::optional<queue::Originator> mailer;
   if (question.sender || !question.user.empty()) {
-    mailer = {question.sender.value_or(""), question.user, question.subqueue};
+    mailer = {question.sender.value_or(""), question.user, question.subqueue,
+              queue::SenderDomainOf(question.sender.value_or(""))};
   }
   // It holds its own reference to the policy, because it may run after this call has timed out.
   const std::optional<Limits> found =

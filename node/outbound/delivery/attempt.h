@@ -113,6 +113,7 @@ struct AttemptTask {
   std::shared_ptr<RecentOutcomes> recent;  // Null: no host is avoided (avoided_hosts.h).
   std::shared_ptr<ReceiverUse> receiver;   // Null: no adaptive limit applies.
 
+  queue::Scope scope() const { return {mailer.sender_domain, destination}; }
   const queue::ReceiverLease* lease() const {
     return receiver && receiver->lease ? &*receiver->lease : nullptr;
   }

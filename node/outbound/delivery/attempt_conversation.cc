@@ -616,7 +616,7 @@ bool AttemptConversation::HasReachedMessageLimit() const {
 }
 
 void AttemptConversation::RetireIfSpent() {
-  if (HasReachedMessageLimit()) connection_->Retire();
+  if (HasReachedMessageLimit() || receiver_.is_surplus()) connection_->Retire();
   // The receiver may have refused the session, and not the message.
   if (receiver_.stops() && connection_->messages() == 1) connection_->Retire();
   // Other mail need not go without what this session lacks, unless the host is like that.

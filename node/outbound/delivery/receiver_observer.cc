@@ -45,6 +45,15 @@ queue::Deferral::Words WordsOf(const smtp::RecipientOutcome& one, bool has_mailb
   return is_vague && !has_mailboxes && !meaning.rule ? Words::kUnknown : Words::kOther;
 }
 
+queue::Deferral::Limit LimitNamedIn(const std::string& reply) {
+  using Limit = queue::Deferral::Limit;
+  const std::string text = absl::AsciiStrToLower(reply);
+  const auto has = [&text](const char* word) { return text.find(word) != std::string::npos; };
+  if (has("connections") || has("concurrent")) return Limit::kConnections;
+  // These may also be about the messages of one session.
+  return has("connection") || has("session") || has("too many") ? Limit::kUnclear : Limit::kRate;
+}
+
 }  // namespace
 
 std::optional<queue::Deferral> DeferralOf(const smtp::RecipientOutcome& one, bool has_mailboxes) {
@@ -65,6 +74,7 @@ std::optional<queue::Deferral> DeferralOf(const smtp::RecipientOutcome& one, boo
   }
   deferral.signature = SignatureOf(one);
   deferral.text = smtp::Printable(one.answer.ToString(), kDeferralTextBytesMax);
+  if (deferral.words == Words::kLimit) deferral.limit = LimitNamedIn(deferral.text);
   return deferral;
 }
 
@@ -78,8 +88,9 @@ void ReceiverObserver::OnDeferral(const smtp::Endpoint& host, queue::Deferral de
   using Words = queue::Deferral::Words;
   const queue::ReceiverLease* const lease = task_.lease();
   if (lease == nullptr) return;
-  const bool may_be_message_limit =
-      deferral.ends_session && deferral.messages_before > 0 && deferral.stage == Stage::kMail;
+  const bool may_be_message_limit = deferral.ends_session && deferral.messages_before > 0 &&
+                                    deferral.stage == Stage::kMail &&
+                                    deferral.limit == queue::Deferral::Limit::kUnclear;
   const bool is_refusal = deferral.words == Words::kLimit ||
                           (deferral.words == Words::kUnknown && !may_be_message_limit &&
                            (deferral.stage == Stage::kGreeting || deferral.ends_session));
@@ -90,6 +101,7 @@ void ReceiverObserver::OnDeferral(const smtp::Endpoint& host, queue::Deferral de
                            (lease->has_worked && (task_.extra_attempts == 0 || refusing_));
   stops_ |= (is_refusal && is_expected && !is_configured_) ||
             (deferral.signature == lease->rate_signature && (is_expected || may_be_message_limit));
+  is_surplus_ |= deferral.names_connections();
   stops_ |= deferral.blocks_address && lease->probe > 0;
   if (is_refusal && !may_be_message_limit && !refusing_) refusing_ = host;
   std::optional<queue::Deferral>& first = feedback_.deferral;

@@ -29,6 +29,8 @@ class ReceiverObserver {
   void OnLeftOpen() { feedback_.left_open = true; }
 
   bool stops() const { return stops_; }
+  // The receiver has too many connections, so this one is not to be kept.
+  bool is_surplus() const { return is_surplus_; }
   // A host that refused the session or named a limit, if another one, earlier or later in the
   // attempt, has accepted the mail or answered about a recipient.
   std::optional<smtp::Endpoint> bypassed() const;
@@ -45,6 +47,7 @@ class ReceiverObserver {
   std::optional<smtp::Endpoint> refusing_;
   std::optional<smtp::Endpoint> working_;
   bool stops_ = false;
+  bool is_surplus_ = false;
 };
 
 }  // namespace holdfast::node

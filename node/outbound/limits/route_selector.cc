@@ -12,6 +12,7 @@
 #include "node/replication/control/pauses.h"
 #include "proto/command.pb.h"
 #include "queue/schedule/paused_times.h"
+#include "queue/state/sender_domain.h"
 #include "queue/state/subqueue_rows.h"
 
 namespace holdfast::node {
@@ -35,7 +36,8 @@ std::vector<std::string> PoolBars(std::string_view stream, std::string_view dest
 }
 
 queue::Originator MailerOf(const command::Envelope& envelope) {
-  return {envelope.sender(), envelope.auth_user(), queue::SubqueueOf(envelope)};
+  return {envelope.sender(), envelope.auth_user(), queue::SubqueueOf(envelope),
+          queue::SenderDomainOf(envelope)};
 }
 
 bool RouteSelector::DependsOnOriginator() const {

@@ -259,6 +259,7 @@ void ShareExchange::AddReceiverViews(std::vector<View>* views) const {
                     : state.limited_by == LimitedBy::kRate ? Why::kRate
                                                            : Why::kConnections;
     view.wait = {why, std::max(state.next_probe, permits_.now()), state.reply};
+    if (!state.scope.is_all()) view.wait.scope = state.scope.Text();
     if (state.limited_by == LimitedBy::kCeiling && state.has_ceiling) {
       view.wait = {why, permits_.now(), "", LimitsOf(*policy, key).concurrency_max};
     }
@@ -357,8 +358,9 @@ ShareExchange::Waiting ShareExchange::PlaceWaitOf(std::string_view destination,
   const std::optional<queue::Receiver> receiver =
       next_hops_.ReceiverOf(*policy, route, destination);
   if (!receiver || waiting.wait.why != queue::PermitWait::Why::kNothing) return waiting;
-  waiting.wait = permits_.receivers().WaitAt(
-      receiver->id, originator == nullptr ? "" : originator->subqueue.stream);
+  const queue::Originator mailer = originator == nullptr ? queue::Originator() : *originator;
+  waiting.wait = permits_.receivers().WaitAt(receiver->id, mailer.subqueue.stream,
+                                             {mailer.sender_domain, std::string(destination)});
   if (waiting.wait.why != queue::PermitWait::Why::kConnections) return waiting;
   for (const queue::ReceiverState& state : permits_.receivers().States(receiver->id)) {
     if (state.has_ceiling && state.limited_by == queue::ReceiverState::LimitedBy::kCeiling) {

@@ -1,6 +1,7 @@
 #include "node/outbound/paths/receiver_permits.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "base/log.h"
@@ -13,6 +14,7 @@ namespace holdfast::node {
 namespace {
 
 constexpr size_t kReceiversPerBeatMax = 64;
+constexpr size_t kDeferredRememberedMax = 200;
 
 uint64_t MailboxHashOf(const AttemptTask& task) {
   return std::hash<std::string>()(task.recipients.front().recipient.mailbox);
@@ -31,22 +33,23 @@ bool ReceiverPermits::Enter(AttemptTask& task, bool has_source, const TakeTurn& 
     Finish(task, {.begun = false});  // DNS has changed.
     *task.receiver = {};
   }
-  parts_.permits.receivers().OnDomain(receiver->id, std::hash<std::string>()(task.destination));
   if (!take_turn(receiver->id) || !has_source) return false;
   queue::ReceiverLimits& limits = parts_.permits.receivers();
   const bool is_bound = source != nullptr && source->IsBound();
   const std::string name = is_bound ? limits.SourceName(source->ip->ToString()) : "";
-  const bool has_room = task.tests_first_hop || limits.HasRoom(*receiver, name);
-  if (!has_room && is_bound && limits.LimitOf(*receiver, name).is_closed()) {
+  const queue::Scope mail = task.scope();
+  const bool has_room = task.tests_first_hop || limits.HasRoom(*receiver, name, mail);
+  if (!has_room && is_bound && limits.ThrottleOf(receiver->id, name, &mail).is_closed()) {
     // Only this mail needs that address, so other mail goes first.
-    const absl::Duration wait = limits.LimitOf(*receiver, name).wait_until() - limits.now();
+    const absl::Duration wait =
+        limits.ThrottleOf(receiver->id, name, &mail).wait_until - limits.now();
     task.postponed_until =
         parts_.clock.Now() + std::max(wait, std::min(receiver->wait_max, absl::Minutes(1)));
   } else if (!has_room || (source != nullptr && !source->is_shaped())) {
     limits.SetSources(*receiver, task.mailer.subqueue.stream, {{name}});
   }
   if (!has_room) return false;
-  task.receiver->lease = limits.Begin(*receiver, name, {task.slot.number, task.slot.place});
+  task.receiver->lease = limits.Begin(*receiver, name, {task.slot.number, task.slot.place}, mail);
   task.receiver->receiver = *std::move(receiver);
   if (task.lease()->close_first) parts_.permits.OnClosing(*task.lease()->close_first);
   return true;
@@ -77,11 +80,12 @@ bool ReceiverPermits::Prepare(const std::shared_ptr<AttemptTask>& task, bool has
 std::optional<std::string> ReceiverPermits::SkipRepeat(AttemptTask& task) {
   if (task.lease() == nullptr || task.attempts_before == 0 || task.tests_first_hop)
     return std::nullopt;
-  queue::ReceiverLimits& limits = parts_.permits.receivers();
-  const queue::AdaptiveLimit& limit = limits.LimitOf(task.receiver->receiver, task.lease()->source);
-  const absl::Duration wait = limit.RepeatWait(MailboxHashOf(task), limits.now());
+  const queue::ReceiverLease& lease = *task.lease();
+  const queue::ReceiverLimits& limits = parts_.permits.receivers();
+  const absl::Duration wait =
+      limits.RepeatWait(lease.receiver, lease.source, lease.mail, MailboxHashOf(task));
   if (wait <= absl::ZeroDuration()) return std::nullopt;
-  std::string reply = limit.reply();
+  std::string reply = limits.ThrottleOf(lease.receiver, lease.source, &lease.mail).reply;
   Finish(task, {.begun = false});
   task.receiver->verdict = {.wait = wait, .may_be_path_failure = false};
   task.source = nullptr;
@@ -93,21 +97,39 @@ void ReceiverPermits::Finish(const AttemptTask& task, queue::ReceiverFeedback fe
   const queue::ReceiverLease* const lease = task.lease();
   if (lease == nullptr) return;
   feedback.mailbox = MailboxHashOf(task);
-  feedback.domain = std::hash<std::string>()(task.destination);
   feedback.attempts = task.attempts_before;
   feedback.extra_attempts = task.extra_attempts;
   parts_.permits.Advance(parts_.clock.SinceBoot());
   queue::ReceiverLimits& limits = parts_.permits.receivers();
   task.receiver->verdict = limits.End(*lease, feedback);
+  if (!feedback.deferral) return;
+  const queue::Deferral& deferral = *feedback.deferral;
+  if (task.throttling()->kind == queue::Throttling::kNone && deferral.is_doubtful() &&
+      task.attempts_before == 0) {
+    if (deferred_.size() >= kDeferredRememberedMax) deferred_.pop_front();
+    deferred_.push_back({lease->receiver, deferral.signature, task.group, task.queue_id});
+  }
   if (!task.throttling()->lowered_rate) return;
-  const queue::AdaptiveLimit& limit = limits.LimitOf(task.receiver->receiver, lease->source);
+  RetryDeferred(lease->receiver, deferral.signature);
+  const queue::ThrottleState throttle = limits.ThrottleOf(lease->receiver, lease->source);
   const bool is_shaped = task.source && task.source->is_shaped();
   Log(LogLevel::kWarn, "address_throttled",
       {{"address", lease->source.empty() ? own_address_ : lease->source},
        {"receiver", is_shaped ? task.source->request.receiver : task.receiver->receiver.name},
-       {"percent", static_cast<uint32_t>(100 * limit.rate().rate() / limit.rate().full())},
-       {"messages_per_minute", static_cast<uint32_t>(60 * limit.rate().rate())},
-       {"reason", limit.reply()}});
+       {"percent", static_cast<uint32_t>(100 * std::min(throttle.rate / throttle.full_rate, 1.0))},
+       {"messages_per_minute", static_cast<uint32_t>(60 * throttle.rate)},
+       {"scope", throttle.scope.Text()},
+       {"reason", throttle.reply}});
+}
+
+void ReceiverPermits::RetryDeferred(const std::string& receiver, uint64_t signature) {
+  std::map<GroupId, std::set<std::string>> batches;
+  std::erase_if(deferred_, [&](const Deferred& one) {
+    const bool matches = one.signature == signature && one.receiver == receiver;
+    if (matches) batches[one.group].insert(one.queue_id);
+    return matches;
+  });
+  for (const auto& [group, queue_ids] : batches) parts_.retry(group, queue_ids);
 }
 
 void ReceiverPermits::Reset(const std::string& destination, const std::string& sender) {

@@ -8,8 +8,10 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -30,6 +32,7 @@ class ReceiverPermits {
     NextHops& next_hops;
     AddressHolders& holders;
     LeaderTable& leaders;
+    std::function<void(GroupId, const std::set<std::string>& queue_ids)> retry;
   };
   explicit ReceiverPermits(const Parts& parts) : parts_(parts) {}
 
@@ -52,10 +55,21 @@ class ReceiverPermits {
   void AddToBeat(peer_call::Beat* beat) const;
 
  private:
+  // Mail that waits for its retry schedule after a reply in unknown words.
+  struct Deferred {
+    std::string receiver;
+    uint64_t signature = 0;
+    GroupId group;
+    std::string queue_id;
+  };
+
   bool Enter(AttemptTask& task, bool has_source, const TakeTurn& take_turn);
+  // That reply has turned out to be about rate, so its mail waits for the limit instead.
+  void RetryDeferred(const std::string& receiver, uint64_t signature);
 
   const Parts parts_;
   std::string own_address_;
+  std::deque<Deferred> deferred_;  // The latest.
   mutable Mutex mutex_;
   std::vector<uint64_t> usage_ ABSL_GUARDED_BY(mutex_);
 };

@@ -288,7 +288,7 @@ SourceSelector::Choice SourceAssignment::Choose(const Mail& mail, const SourceRe
       *mail.policy, mail.policy->RouteFor(mail.destination, mail.sender), mail.destination);
   if (!receiver) return parts_.pools.selector().Choose(pools, request, history, connected);
   const SourceSelector::Adaptive adaptive{parts_.permits.receivers(), *receiver,
-                                          parts_.level.Has(Feature::kAdaptiveLimits)};
+                                          parts_.level.Has(Feature::kAdaptiveLimits), mail.scope};
   SourceSelector::Choice choice =
       parts_.pools.selector().Choose(pools, request, history, connected, &adaptive);
   // In a short wait, the mail keeps its turn at the receiver.
@@ -347,7 +347,7 @@ absl::Status SourceAssignment::Decide(const Mail& mail, const NextHopSite& site,
 
 bool SourceAssignment::Prepare(AttemptTask& task) {
   const Mail mail{task.policy, task.mailer.subqueue.stream, task.destination, task.mailer.sender,
-                  task.slot,   task.attempts_before};
+                  task.slot,   task.attempts_before,        task.scope()};
   const RouteSettings& route = task.policy->RouteFor(mail.destination, mail.sender);
   if (const std::optional<NextHopSite> site = parts_.next_hops.SiteOf(route, mail.destination)) {
     return Decide(mail, *site, task.source.get()).ok();
@@ -376,9 +376,9 @@ SourceFacts SourceAssignment::Observe(const AttemptTask& task, const AttemptRepo
   if (const queue::ThrottleVerdict* const throttling = task.throttling()) {
     if (throttling->wait && !is_wide && !report.feedback.delivered)
       verdict = SourceVerdict::kThrottled;
-    const queue::AdaptiveLimit& limit =
-        parts_.permits.receivers().LimitOf(task.receiver->receiver, task.lease()->source);
-    rate = {limit.rate().rate(), limit.rate().full(), throttling->lowered_rate, limit.reply()};
+    const queue::ThrottleState throttle =
+        parts_.permits.receivers().ThrottleOf(task.lease()->receiver, task.lease()->source);
+    rate = {throttle.rate, throttle.full_rate, throttling->lowered_rate, throttle.reply};
   }
   SourceSelector::Judgement judged = parts_.pools.selector().Judge(
       *task.policy->settings().pools, source, source.history, verdict, reply, rate);

@@ -65,6 +65,7 @@ class SourceAssignment {
     std::string sender;
     AttemptSlot slot;
     uint32_t attempts = 0;
+    queue::Scope scope = {};
   };
   struct SlotUse {
     smtp::IpAddress ip;

@@ -44,7 +44,7 @@ enum class SourceVerdict {
   kNotForMail,  // It failed for this mail only: by the sender's SPF record, or by a lost tunnel.
 };
 
-// Of queue::AdaptiveRate, after an attempt.
+// Of queue::ThrottleState, after an attempt.
 struct FoundRate {
   double rate = 0;
   double full = 0;

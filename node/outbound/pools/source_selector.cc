@@ -33,13 +33,14 @@ void LogRestriction(const Source& source, const command::SourceRestriction& rest
 }
 
 // Whether mail outside pools that this node's address cannot take now may use that of another.
+// Throttled mail does not: the receiver's limit may count all addresses.
 bool MayBorrow(const SourceSelector::Adaptive& adaptive, const std::string& name,
                bool is_throttled) {
   queue::ReceiverLimits& limits = adaptive.limits;
   if (limits.IsNeededByHolder(adaptive.receiver.id, name)) return false;
   return !is_throttled ||
          (adaptive.knows_peers && limits.BacklogTime(adaptive.receiver.id) >= kBorrowAfter &&
-          !limits.LimitOf(adaptive.receiver, "").is_closed());
+          adaptive.ThrottleAt("").rate == 0);
 }
 
 }  // namespace
@@ -148,15 +149,11 @@ bool SourceSelector::HasRoom(const Adaptive& adaptive, const std::string& name,
                              const SourceAllowance& allowance,
                              const ShapingSettings& shaping) const {
   const uint32_t level = ThrottlePermille(allowance.restriction(), shaping, parts_.clock.Now());
-  if (level < 1000) {
-    queue::AdaptiveRate& rate = adaptive.limits.LimitOf(adaptive.receiver, name).rate();
-    const double full = static_cast<double>(allowance.restriction().full_rate()) / 3600;
-    if (rate.full() == 0 && full > 0) {
-      rate.Adopt(full * level / 1000, full, adaptive.receiver.recovery_interval,
-                 adaptive.limits.now());
-    }
+  const double full = static_cast<double>(allowance.restriction().full_rate()) / 3600;
+  if (level < 1000 && full > 0) {
+    adaptive.limits.Adopt(adaptive.receiver, name, full * level / 1000, full);
   }
-  return adaptive.limits.HasRoom(adaptive.receiver, name);
+  return adaptive.limits.HasRoom(adaptive.receiver, name, adaptive.mail);
 }
 
 SourceSelector::Choice SourceSelector::Choose(const PoolSettings& pools,
@@ -210,7 +207,7 @@ SourceSelector::Choice SourceSelector::Choose(const PoolSettings& pools,
     choice.waits_for_receiver = true;
     // Greylisted mail waits for its address.
     if (address == history.preferred() && !HasRefused(history, address) &&
-        adaptive->limits.LimitOf(adaptive->receiver, name).rounds() == 0) {
+        adaptive->ThrottleAt(name).rounds == 0) {
       break;
     }
   }

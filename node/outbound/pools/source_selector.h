@@ -70,6 +70,11 @@ class SourceSelector {
     queue::ReceiverLimits& limits;
     const queue::Receiver& receiver;
     bool knows_peers = false;  // The other nodes report what they need.
+    queue::Scope mail = {};
+
+    queue::ThrottleState ThrottleAt(const std::string& source) const {
+      return limits.ThrottleOf(receiver.id, source, &mail);
+    }
   };
   // `connected`: the address of a connection that is probably open.
   Choice Choose(const PoolSettings& pools, const SourceRequest& request,

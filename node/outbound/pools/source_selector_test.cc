@@ -147,7 +147,7 @@ TEST_F(SourceSelectorTest, AnotherNodeBeginsWithTheRecordedRate) {
   const queue::Receiver receiver{"mx", "mx"};
   const SourceSelector::Adaptive adaptive{limits, receiver};
   EXPECT_TRUE(nodes_[1]->Choose(pools_, request_, {}, {}, &adaptive).source.ip);
-  EXPECT_EQ(limits.LimitOf(receiver, kNew).rate().rate(), 4);
+  EXPECT_EQ(limits.ThrottleOf("mx", kNew).rate, 4);
 }
 
 TEST_F(SourceSelectorTest, OnlyALastingBacklogUsesTheAddressOfAnotherNode) {
@@ -156,7 +156,7 @@ TEST_F(SourceSelectorTest, OnlyALastingBacklogUsesTheAddressOfAnotherNode) {
   limits.SetPeerUsage(kNew, {});
   const queue::Receiver receiver{"mx", "mx"};
   const SourceSelector::Adaptive adaptive{limits, receiver, true};
-  for (const uint32_t slot : {0, 1}) limits.Begin(receiver, "", {slot, "mx"});
+  for (const uint32_t slot : {0, 1, 2, 3, 4}) limits.Begin(receiver, "", {slot, "mx"}, {});
   for (int second = 0; second <= 2; ++second) {
     limits.Advance(absl::Seconds(second));
     limits.OnBacklog("mx");

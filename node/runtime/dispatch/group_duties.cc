@@ -513,9 +513,6 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
   if (const queue::ThrottleVerdict* const throttling = task->throttling();
       throttling && !report.not_sent) {
     if (throttling->wait) found.kind = queue::AttemptEnded::Kind::kTooMany;
-    // The destination backs off, and the receiver's other domains go on.
-    if (throttling->kind == queue::Throttling::kOneDomain)
-      found.kind = queue::AttemptEnded::Kind::kNoRoute;
   }
   // Of those who are all suppressed the destination has not heard, nor of a replay.
   if (task->recipients.empty() || report.is_replayed) found.kind = queue::AttemptEnded::Kind::kGone;

@@ -102,7 +102,8 @@ void QueueGroups::MakePools(const AttemptEdges& edges) {
   sources_ = std::make_unique<SourceAssignment>(
       SourceAssignment::Parts{parts_, *pools_, shares_.permits(), shares_.next_hops(), &logins_});
   receivers_ = std::make_unique<ReceiverPermits>(ReceiverPermits::Parts{
-      parts_, shares_.permits(), shares_.next_hops(), pools_->holders(), parts_.leaders});
+      parts_, shares_.permits(), shares_.next_hops(), pools_->holders(), parts_.leaders,
+      [this](GroupId group, const auto& ids) { duties_[Place(group)]->ProposeRetry(ids); }});
 }
 
 void QueueGroups::AddToBeat(peer_call::Beat* beat) const {

@@ -43,6 +43,7 @@ class ReceiverSim {
     for (const Mail& mail : nodes_.front().queues[0]) latencies_.push_back(now() - mail.accepted);
     run_.share = static_cast<double>(run_.delivered - before) / 600 / model_.AllowedAt(from);
     run_.throttling_replies = receiver_.throttling_replies();
+    run_.node_minutes = now() / 60 * static_cast<double>(nodes_.size());
     run_.latency = Quantile(latencies_, 0.95);
     return run_;
   }
@@ -78,23 +79,32 @@ class ReceiverSim {
 
   double now() const { return absl::ToDoubleSeconds(loop_.now()); }
 
+  queue::Scope ScopeOf(uint64_t mailbox) const {
+    return {"sender", std::to_string(model_.has_many_names ? mailbox % 400 : 0)};
+  }
+
   void Grant(Node& node) {
     node.permits.Advance(loop_.now());
     for (const bool bulk : {true, false, true}) {
       std::set<Mail>& queue = node.queues[bulk ? 1 : 0];
       const auto has_due = [&] { return !queue.empty() && queue.begin()->due <= now(); };
-      while ((bulk || has_due()) && node.permits.MayReserve(bulk ? 2 : 1, route_, bulk)) {
-        node.permits.Reserve(bulk ? 2 : 1, route_, bulk);
-        node.permits.receivers().Release(route_.receiver.id);
+      const uint32_t asker = bulk ? 2 : 1;
+      while (bulk || has_due()) {
+        const queue::Scope scope = ScopeOf(has_due() ? queue.begin()->mailbox : mailboxes_ + 1);
+        if (node.permits.LackingScope(asker, route_, scope, bulk) ||
+            !node.permits.MayReserve(asker, route_, bulk))
+          break;
+        node.permits.Reserve(asker, route_, scope, bulk);
+        node.permits.receivers().Release(route_.receiver.id, scope);
         Start(node, has_due() ? queue.extract(queue.begin()).value() : Mail{0, ++mailboxes_}, bulk);
       }
     }
   }
 
   void Start(Node& node, Mail mail, bool bulk) {
-    const absl::Duration wait =
-        node.permits.receivers().LimitOf(route_.receiver, "").RepeatWait(mail.mailbox, loop_.now());
-    if (wait > absl::ZeroDuration()) {
+    const queue::Scope scope = ScopeOf(mail.mailbox);
+    const absl::Duration wait = node.permits.receivers().RepeatWait("mx", "", scope, mail.mailbox);
+    if (mail.attempts > 0 && wait > absl::ZeroDuration()) {
       mail.due = now() + absl::ToDoubleSeconds(wait) + 0.001;
       node.queues[bulk ? 1 : 0].insert(mail);
       return;
@@ -103,8 +113,8 @@ class ReceiverSim {
       return std::pair(one.is_busy, one.open_until < time);
     });
     const queue::SlotName name{static_cast<uint32_t>(&slot - node.slots), "mx"};
-    const auto attempt = std::make_shared<Attempt>(
-        Attempt{node, mail, bulk, slot, node.permits.receivers().Begin(route_.receiver, "", name)});
+    const auto attempt = std::make_shared<Attempt>(Attempt{
+        node, mail, bulk, slot, node.permits.receivers().Begin(route_.receiver, "", name, scope)});
     slot.is_busy = true;
     if (slot.open_until < now() || model_.has_many_names) return Connect(attempt);
     slot.open_until = INFINITY;
@@ -116,7 +126,12 @@ class ReceiverSim {
     if (other) attempt->node.slots[other->number].open_until = -1;
     attempt->slot = {.is_busy = true};
     const double closed_for = now() - model_.change_at;
-    if (model_.kind == Kind::kCloses && closed_for > 60 && closed_for < 3600) {
+    // Only the retries tell such a closure from greylisting.
+    const ReceiverModel::Reply& reply = model_.too_fast;
+    const bool is_doubtful =
+        !reply.is_known && !reply.ends_session && reply.step != Step::kGreeting;
+    if (model_.kind == Kind::kCloses && closed_for > (is_doubtful ? 420 : 60) &&
+        closed_for < 3600) {
       ++run_.connections_while_closed;
     }
     Send(attempt, Step::kGreeting, other ? 1 : 0);
@@ -178,19 +193,19 @@ class ReceiverSim {
     attempt.slot.is_busy = false;
     attempt.slot.open_until = feedback.left_open ? now() + 5 : -1;
     feedback.mailbox = mail.mailbox;
-    feedback.domain = model_.has_many_names ? mail.mailbox % 400 : 0;
     feedback.attempts = mail.attempts++;
     feedback.extra_attempts = mail.extra_attempts;
     attempt.node.permits.Advance(loop_.now());
     queue::ReceiverLimits& limits = attempt.node.permits.receivers();
     const queue::ThrottleVerdict verdict = limits.End(attempt.lease, feedback);
     if (trace_ && feedback.deferral) {
-      const queue::AdaptiveLimit& limit = limits.LimitOf(route_.receiver, "");
+      const queue::ThrottleState throttle = limits.ThrottleOf("mx", "");
       std::cout << format(
           "{} {:.1f} s, {} delivered: reply {}, verdict {}, {} connections, rate {:.2f}, "
-          "round {}\n",
+          "round {}, {}\n",
           ReceiverModel::NameOf(model_.kind), now(), run_.delivered, feedback.deferral->signature,
-          static_cast<int>(verdict.kind), limit.connections(), limit.rate().rate(), limit.rounds());
+          static_cast<int>(verdict.kind), limits.States("mx").back().connections, throttle.rate,
+          throttle.rounds, throttle.scope.Text());
     }
     if (feedback.delivered) {
       ++run_.delivered;
@@ -216,9 +231,10 @@ class ReceiverSim {
   std::vector<double> latencies_;
 };
 
-double RepliesPer100(const ReceiverRun& run) {
-  return 100 * static_cast<double>(run.throttling_replies) /
-         static_cast<double>(std::max<uint64_t>(run.delivered, 1));
+// Divided by their target: 3 for 100 messages, or 1.5 a minute for each node.
+double ReplyRatio(const ReceiverRun& run) {
+  return static_cast<double>(run.throttling_replies) /
+         std::max(0.03 * static_cast<double>(run.delivered), 1.5 * run.node_minutes);
 }
 
 }  // namespace
@@ -236,21 +252,21 @@ std::vector<ReceiverRun> RunReceivers(uint64_t seed, bool trace) {
 ReceiverSummary SummarizeReceivers(uint64_t first_seed, uint64_t seeds) {
   ReceiverSummary summary;
   std::map<Kind, std::vector<ReceiverRun>> by_kind;
-  std::vector<double> shares(seeds), replies(seeds);
+  std::vector<double> shares(seeds), replies;
   for (uint64_t i = 0; i < seeds; ++i) {
     for (const ReceiverRun& run : RunReceivers(first_seed + i)) {
       by_kind[run.model.kind].push_back(run);
       shares[i] += std::min(run.share, 1.0) / ReceiverModel::kKinds;
-      replies[i] += RepliesPer100(run) / ReceiverModel::kKinds;
+      replies.push_back(ReplyRatio(run));
       summary.connections_while_closed =
           std::max(summary.connections_while_closed, run.connections_while_closed);
     }
   }
   summary.share = Quantile(shares, 0.1);
-  summary.replies_per_100 = Quantile(replies, 0.5);
+  summary.reply_ratio = Quantile(replies, 0.8);
   summary.text =
       "Each pair is the median, and what nine of ten seeds reach.\n"
-      "receiver        share of rate  replies/100    first minute   transactional, s\n";
+      "receiver        share of rate  replies/target first minute   transactional, s\n";
   std::string worst;
   for (const auto& [kind, runs] : by_kind) {
     const auto pair = [&of = runs](const auto& figure, double part) {
@@ -259,12 +275,12 @@ ReceiverSummary SummarizeReceivers(uint64_t first_seed, uint64_t seeds) {
       return format("{:6.2f} {:6.2f}  ", Quantile(values, 0.5), Quantile(values, part));
     };
     summary.text += format("{:16}{}{}{}{}\n", ReceiverModel::NameOf(kind),
-                           pair(&ReceiverRun::share, 0.1), pair(RepliesPer100, 0.9),
+                           pair(&ReceiverRun::share, 0.1), pair(ReplyRatio, 0.9),
                            pair(&ReceiverRun::time_ratio, 0.9), pair(&ReceiverRun::latency, 0.9));
     const ReceiverRun slow = std::ranges::min(runs, {}, &ReceiverRun::share);
-    const ReceiverRun rude = std::ranges::max(runs, {}, RepliesPer100);
-    worst += format("seed {}, share {:.2f}: {}\nseed {}, {:.0f} replies/100: {}\n", slow.seed,
-                    slow.share, slow.model.Describe(), rude.seed, RepliesPer100(rude),
+    const ReceiverRun rude = std::ranges::max(runs, {}, ReplyRatio);
+    worst += format("seed {}, share {:.2f}: {}\nseed {}, replies/target {:.1f}: {}\n", slow.seed,
+                    slow.share, slow.model.Describe(), rude.seed, ReplyRatio(rude),
                     rude.model.Describe());
   }
   const ReceiverRun closed =
@@ -274,9 +290,10 @@ ReceiverSummary SummarizeReceivers(uint64_t first_seed, uint64_t seeds) {
   summary.text += format(
       "\nThe worst of each kind:\n{}\nShare in nine of ten seeds: {:.2f}; the worst seed is {} "
       "with "
-      "{:.2f}\nThrottling replies for 100 messages: {:.2f}\nConnections while closed: at most {}\n",
+      "{:.2f}\nThrottling replies by their target, at four of five receivers: {:.2f}\nConnections "
+      "while closed: at most {}\n",
       worst, summary.share, first_seed + static_cast<uint64_t>(least - shares.begin()), *least,
-      summary.replies_per_100, summary.connections_while_closed);
+      summary.reply_ratio, summary.connections_while_closed);
   return summary;
 }
 

@@ -22,6 +22,7 @@ struct ReceiverRun {
   double time_ratio = 0;
   uint64_t delivered = 0;
   uint64_t throttling_replies = 0;
+  double node_minutes = 0;                // The length of the run, times its nodes.
   double latency = 0;                     // The 95th percentile of transactional mail, in seconds.
   uint64_t connections_while_closed = 0;  // After the first minute.
 };
@@ -30,8 +31,8 @@ struct ReceiverRun {
 std::vector<ReceiverRun> RunReceivers(uint64_t seed, bool trace = false);
 
 struct ReceiverSummary {
-  double share = 0;            // The mean of a seed's receivers that nine of ten seeds reach.
-  double replies_per_100 = 0;  // The median of the seeds, each the mean of its receivers.
+  double share = 0;        // The mean of a seed's receivers that nine of ten seeds reach.
+  double reply_ratio = 0;  // Replies divided by their target, which four of five receivers keep.
   uint64_t connections_while_closed = 0;  // The most.
   std::string text;
 };

@@ -9,7 +9,7 @@ TEST(ReceiverSimTest, UnknownLimitsAreFoundWithFewRefusals) {
   const ReceiverSummary summary = SummarizeReceivers(1, 20);
   SCOPED_TRACE(summary.text);
   EXPECT_GE(summary.share, 0.7);
-  EXPECT_LE(summary.replies_per_100, 3);
+  EXPECT_LE(summary.reply_ratio, 1);
   EXPECT_LE(summary.connections_while_closed, 20u);
 }
 

@@ -69,6 +69,8 @@ class BestSender {
     for (const ReceiverLimit& limit : situation_.limits) {
       if (limit.Covers(flow) && limit.HoldsAt(now_)) delay = std::max(delay, limit.delay);
     }
+    // Greylisted mail is retried on its schedule.
+    if (delay > 0) delay = std::max(delay, Situation::kFirstRetrySeconds);
     const double submitted = std::floor((now_ - delay - flow.start) / flow.gap) + 1;
     return std::clamp(submitted, 0.0, static_cast<double>(flow.messages)) - sent_[number];
   }

@@ -55,7 +55,8 @@ Situation BesideThrottledDomain() {
                                   .burst = 20}}};
   for (size_t sender = 0; sender < 10; ++sender) {
     situation.flows.push_back({.sender = sender, .is_bulk = true, .messages = 60});
-    situation.flows.push_back({.sender = sender, .domain = 1, .messages = 20, .start = 2, .gap = 5});
+    situation.flows.push_back(
+        {.sender = sender, .domain = 1, .messages = 20, .start = 2, .gap = 5});
   }
   return situation;
 }
@@ -67,7 +68,12 @@ Situation WithManySenders() {
                                   .rate = 2,
                                   .burst = 20}}};
   for (size_t sender = 0; sender < 200; ++sender) {
-    situation.flows.push_back({.sender = sender, .domain = sender % 3, .is_bulk = true, .messages = 6});
+    situation.flows.push_back({.sender = sender,
+                               .domain = sender % 3,
+                               .is_bulk = true,
+                               .messages = 6,
+                               .start = 0.0025 * static_cast<double>(sender),
+                               .gap = 0.5});
   }
   return situation;
 }

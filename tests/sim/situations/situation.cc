@@ -21,7 +21,7 @@ constexpr std::array kRateReplies = {
     "450 4.7.1 Rate limit exceeded",
     "451 4.7.500 Server busy",
     "421 Zukalo",
-    "451 Zukalo",
+    ReceiverLimit::kUnknownDeferral,
 };
 constexpr std::array kConnectionReplies = {"421 4.7.0 Too many connections", "421 Wenadi"};
 constexpr std::array kGreylistingReplies = {"450 4.2.0 Greylisted",
@@ -138,7 +138,10 @@ Situation Situation::Draw(uint64_t seed) {
   // The first sender's other mail, which its limit may or may not cover.
   if (random.OneIn(3)) {
     situation.flows.push_back(DrawFlow(random, senders + 3, situation.receivers.size()));
-    situation.flows.back().sender = 0;
+    Flow& other = situation.flows.back();
+    other.sender = 0;
+    // One sender's mail for one domain leaves in order.
+    if (other.domain == situation.flows[0].domain) other.domain += 3;
   }
   return situation;
 }

@@ -38,6 +38,8 @@ struct ReceiverLimit {
   // What the limit counts together. All but kAddress count the mail of all nodes.
   enum class Scope : uint8_t { kAddress, kAccount, kSenderDomain, kRecipientDomain };
 
+  static constexpr const char* kUnknownDeferral = "451 Zukalo";
+
   Kind kind = Kind::kRate;
   size_t receiver = 0;
   Scope scope = Scope::kAddress;
@@ -66,7 +68,8 @@ struct ReceiverSpeed {
 };
 
 struct Situation {
-  static constexpr uint32_t kConnectionsMax = 20;  // The relay's default ceiling.
+  static constexpr uint32_t kConnectionsMax = 20;    // The relay's default ceiling.
+  static constexpr double kFirstRetrySeconds = 300;  // Its default too.
 
   // With one to twenty senders, and limits that may be a thousand times below the ceiling.
   static Situation Draw(uint64_t seed);

@@ -76,6 +76,7 @@ std::string SituationAsJson(const Situation& situation) {
   const auto flow_as_json = [&](const Flow& flow) { return FlowAsJson(flow, targets[number++]); };
   return JsonObject({{"name", JsonText(situation.name)},
                      {"has_smarthost", JsonValue(situation.has_smarthost)},
+                     {"connections_max", JsonValue(situation.connections_max)},
                      {"nodes", JsonValue(situation.nodes)},
                      {"receivers", JsonArray(situation.receivers, SpeedAsJson)},
                      {"flows", JsonArray(situation.flows, flow_as_json)},

@@ -33,7 +33,8 @@ class SituationSim final : DefaultCluster, RemoteScript {
       policy += R"(routes { destination: "*" next_hop: "[198.51.100.1]" })";
     }
     if (situation_.connections_max > 0) {
-      policy += format("limits {{ connections_per_destination_max: {} }}", situation_.connections_max);
+      policy +=
+          format("limits {{ connections_per_destination_max: {} }}", situation_.connections_max);
     }
     Form(policy, [this](MailNode&) {
       return All([](MailNode& one) { return one.policy_version() >= 2; });
@@ -75,10 +76,15 @@ class SituationSim final : DefaultCluster, RemoteScript {
     // Bulk mail has one return domain, so only the From field tells its senders apart.
     smtp::FinalFacts facts;
     if (flow.is_bulk) facts.from_address = format("news@sender{}.test", flow.sender);
-    envelope->reverse_path_key = flow.is_bulk ? "returns.test" : format("sender{}.test", flow.sender);
+    envelope->reverse_path_key =
+        flow.is_bulk ? "returns.test" : format("sender{}.test", flow.sender);
     envelope->reverse_path = format("s{}@{}", token, envelope->reverse_path_key);
     if (flow.is_bulk) envelope->stream = "bulk";
     SubmitTo(node, envelope, std::move(facts), /*must_accept=*/true);
+    // If another node leads the group, nothing but the node's next tick would resume the submission.
+    for (const int milliseconds : {10, 50}) {
+      loop_.After(absl::Milliseconds(milliseconds), [&node] { Inside(node).WakeIo(); });
+    }
   }
 
   void Observe() override {}
@@ -103,7 +109,7 @@ class SituationSim final : DefaultCluster, RemoteScript {
       hangs_up_ = limit.reply.starts_with("421");
       return limit.reply;
     }
-    if (step.stage == RemoteStep::Stage::kDot && token != 0) OnArrival(token);
+    if (step.stage == RemoteStep::Stage::kDot && token != 0) OnArrival(token, step.source);
     return "";
   }
 
@@ -126,13 +132,18 @@ class SituationSim final : DefaultCluster, RemoteScript {
   }
 
   // As in the bound, a message has arrived when its sender has the reply.
-  void OnArrival(uint64_t token) {
+  void OnArrival(uint64_t token, NodeId source) {
     const auto [flow, message] = messages_.at(token - 1);
     const ReceiverSpeed& speed = situation_.receivers[situation_.flows[flow].receiver()];
     double& arrival = run_.arrivals[flow][message];
     if (std::isfinite(arrival)) return checker_.Fail(format("message {} arrives twice", token));
     arrival = now() + speed.dot + speed.round_trip / 2;
     ++arrived_;
+    if (prints_) {
+      std::cout << format("{:7.2f} s: message {} of flow {} arrives from node {} after {:.1f} s\n",
+                          now(), message + 1, flow + 1, source.value(),
+                          arrival - situation_.flows[flow].SubmittedAt(message));
+    }
   }
 
   const Situation& situation_;

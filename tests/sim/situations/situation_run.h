@@ -18,11 +18,11 @@ struct SituationRun {
   Arrivals arrivals = {};
   // For each limit, their times by the number of the refused node.
   std::vector<std::map<uint64_t, std::vector<double>>> refusals = {};
-  double seconds = 0;                              // Until the last arrival, or the time limit.
-  std::string error = {};                          // A violated guarantee, such as a bounce.
+  double seconds = 0;      // Until the last arrival, or the time limit.
+  std::string error = {};  // A violated guarantee, such as a bounce.
 };
 
-// It ends when all mail has arrived, or after `seconds_max`. `trace` prints each refusal.
+// It ends when all mail has arrived, or after `seconds_max`. `trace` prints each refusal and arrival.
 SituationRun RunSituation(const Situation& situation, double seconds_max, bool trace = false);
 
 }  // namespace holdfast::raft_test

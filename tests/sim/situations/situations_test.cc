@@ -1,4 +1,4 @@
-// The benchmark itself is right: its bounds, its receivers and its verdicts.
+// The benchmark is right in its bounds, receivers and verdicts, and delivery meets its targets.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -57,17 +57,48 @@ TEST(SituationVerdictTest, RefusalsCountOnceTheFirstCouldBeKnown) {
   EXPECT_GT(Compare(situation, TargetsOf(situation), run).reply_ratio, 1);
 }
 
-// The receivers enforce their limits, so no run beats the bound by more than the rounding.
-TEST(SituationRunTest, NoLimitedFlowBeatsItsBound) {
+SituationVerdict Judge(const Situation& situation) {
   SetLogLevel(LogLevel::kError);
-  for (const char* name : {"account", "quota", "start-50"}) {
-    const Situation situation = NamedSituation(name);
-    const SituationRun run = RunSituation(situation, 3600);
-    EXPECT_EQ(run.error, "") << name;
-    const double seconds = TimeOfFlow(situation.flows[0], run.arrivals[0]);
-    EXPECT_TRUE(std::isfinite(seconds)) << name;
-    EXPECT_GT(seconds, BoundOf(name) - 1) << name;
+  const std::vector<FlowTarget> targets = TargetsOf(situation);
+  const SituationRun run = RunSituation(situation, SecondsToRun(situation, targets));
+  EXPECT_EQ(run.error, "") << situation.name;
+  SituationVerdict verdict = Compare(situation, targets, run);
+  verdict.text = situation.Describe() + verdict.text;
+  for (size_t flow = 0; flow < targets.size(); ++flow) {
+    const double seconds = TimeOfFlow(situation.flows[flow], run.arrivals[flow]);
+    if (!targets[flow].is_limited && !situation.flows[flow].is_bulk) {
+      EXPECT_LE(seconds, targets[flow].allowed) << verdict.text;
+    }
+    // The receivers enforce their limits, so a flow alone beats its bound at most by the rounding.
+    if (targets.size() == 1 && targets[flow].is_limited && situation.nodes > 1) {
+      EXPECT_GT(seconds, targets[flow].bound - 1) << verdict.text;
+    }
   }
+  return verdict;
+}
+
+TEST(SituationRunTest, NamedSituationsMeetTheirTargets) {
+  for (const char* name : {"deferred-bulk", "failing-dkim", "two-senders", "ending-rate", "quota",
+                           "account", "start-50", "greylisting"}) {
+    const SituationVerdict verdict = Judge(NamedSituation(name));
+    EXPECT_LE(verdict.time_ratio, 1) << verdict.text;
+    EXPECT_LE(verdict.reply_ratio, 1) << verdict.text;
+  }
+}
+
+// Replies meet their target less often than times: see tests/sim/README.md.
+TEST(SituationRunTest, MostDrawnSituationsMeetTheirTargets) {
+  int in_time = 0;
+  int in_replies = 0;
+  std::string missed;
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    const SituationVerdict verdict = Judge(Situation::Draw(seed));
+    in_time += verdict.time_ratio <= 1 ? 1 : 0;
+    in_replies += verdict.reply_ratio <= 1 ? 1 : 0;
+    if (std::max(verdict.time_ratio, verdict.reply_ratio) > 1) missed += verdict.text;
+  }
+  EXPECT_GE(in_time, 18) << missed;
+  EXPECT_GE(in_replies, 15) << missed;
 }
 
 }  // namespace

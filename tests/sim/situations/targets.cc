@@ -14,19 +14,41 @@ constexpr double kRecoverySeconds = 120;
 constexpr double kShortLimitSecondsMax = 180;
 // Transactional mail whose bound is higher is a backlog, and has the target of one.
 constexpr double kPromptBoundMax = 3;
+// For each node. At a lower rate, no early retry is accepted.
+constexpr double kNoticeableRate = 0.1;
 constexpr double kRepliesPerMinuteMax = 1.5;
+
+// Such a limit cannot be told from greylisting, so its mail is retried on its schedule.
+bool ResemblesGreylisting(const Situation& situation, const ReceiverLimit& limit) {
+  const bool by_address = limit.scope == ReceiverLimit::Scope::kAddress;
+  return limit.kind == ReceiverLimit::Kind::kGreylisting ||
+         (limit.reply == ReceiverLimit::kUnknownDeferral &&
+          limit.rate < kNoticeableRate * (by_address ? 1 : situation.nodes));
+}
 
 FlowTarget TargetOf(const Situation& situation, const Flow& flow, const std::vector<double>& best) {
   FlowTarget target{TimeOfFlow(flow, best)};
-  target.allowed = kBoundFactor * target.bound + kSlackSeconds;
+  const double usual = kBoundFactor * target.bound + kSlackSeconds;
+  target.allowed = usual;
   for (const ReceiverLimit& limit : situation.limits) {
-    if (!limit.Covers(flow) || limit.until <= flow.start || limit.from > best.back()) continue;
+    // A sender within the target may meet a limit that begins after the best one has finished.
+    if (!limit.Covers(flow) || limit.until <= flow.start ||
+        limit.from > best.back() + usual - target.bound)
+      continue;
     target.is_limited = true;
-    if (limit.until - limit.from > kShortLimitSecondsMax || limit.until > best.back()) continue;
-    // The part of the bound after the limit's end may double too.
-    const double after = std::min(best.back() - limit.until, target.bound);
-    target.allowed = std::max(target.bound + (kBoundFactor - 1) * after + kRecoverySeconds,
-                              situation.limits.size() > 1 ? target.allowed : 0);
+    if (limit.kind == ReceiverLimit::Kind::kRate && ResemblesGreylisting(situation, limit)) {
+      target.allowed =
+          std::max(target.allowed, usual + kBoundFactor * Situation::kFirstRetrySeconds);
+    } else if (limit.until - limit.from <= kShortLimitSecondsMax &&
+               best.back() < limit.from + kSlackSeconds && limit.from > flow.start) {
+      target.allowed = std::max(
+          target.allowed, limit.until - flow.start + usual - kSlackSeconds + kRecoverySeconds);
+    } else if (limit.until - limit.from <= kShortLimitSecondsMax && limit.until <= best.back()) {
+      // The part of the bound after the limit's end may double too.
+      const double after = std::min(best.back() - limit.until, target.bound);
+      target.allowed = std::max(target.bound + (kBoundFactor - 1) * after + kRecoverySeconds,
+                                situation.limits.size() > 1 ? target.allowed : 0);
+    }
   }
   if (!target.is_limited && !flow.is_bulk && target.bound <= kPromptBoundMax) {
     target.allowed = kSlackSeconds;
@@ -46,8 +68,7 @@ double AllowedReplies(const Situation& situation, const ReceiverLimit& limit, do
   for (const Flow& flow : situation.flows) {
     if (limit.Covers(flow)) messages += static_cast<double>(flow.messages);
   }
-  return std::max(situation.replies_per_100_max * messages / 100,
-                  kRepliesPerMinuteMax * minutes);
+  return std::max(situation.replies_per_100_max * messages / 100, kRepliesPerMinuteMax * minutes);
 }
 
 }  // namespace
@@ -94,7 +115,7 @@ SituationVerdict Compare(const Situation& situation, const std::vector<FlowTarge
   }
   for (size_t number = 0; number < run.refusals.size(); ++number) {
     const ReceiverLimit& limit = situation.limits[number];
-    if (run.refusals[number].empty() || limit.kind == ReceiverLimit::Kind::kGreylisting) continue;
+    if (run.refusals[number].empty() || ResemblesGreylisting(situation, limit)) continue;
     double replies = 0;
     double minutes = 0;
     for (const auto& [node, refusals] : run.refusals[number]) {
