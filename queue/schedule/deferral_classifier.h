@@ -8,9 +8,9 @@
 //   Words about a limit, or a 421                                              rate
 //   Unknown words for two new messages in a row, amid deliveries               rate, until refuted
 //
-// The last is *confirmed* if such a message is accepted seconds later, which greylisting never does.
-// It is refuted after a few rounds of refusals without that, or many in which no rate holds. The
-// reply is then an ordinary deferral for an hour, unless it becomes more frequent.
+// The last is *confirmed* if such a message is accepted seconds later, unlike with greylisting. It
+// is refuted after two rounds of refusals without that, or four in which no rate holds. The reply
+// is then an ordinary deferral for an hour, unless it becomes more frequent.
 // Threads: as its owner; pure. Times are since boot.
 #pragma once
 

@@ -2,7 +2,7 @@
 // ReceiverLimits has a node's AdaptiveLimit for each source address at each receiver, and counts
 // their connections. The source address is chosen only after the grant, so there are two steps:
 //
-//   if (limits.Room(receiver, stream) > 0) limits.Reserve(receiver, mail);  // The scheduler grants.
+//   if (limits.Room(receiver, stream) > 0) limits.Reserve(receiver, mail);  // The grant.
 //   limits.Release(receiver.id, mail);
 //   if (limits.HasRoom(receiver, source, mail)) lease = limits.Begin(receiver, source, slot, mail);
 //   verdict = limits.End(lease, feedback);

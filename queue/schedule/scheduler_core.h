@@ -1,7 +1,8 @@
 // queue/schedule/scheduler_core.h
 // The implementation of Scheduler for one subqueue: scheduler_core.cc tracks which destinations
-// have work (leadership, events, the index of due destinations), scheduler_windows.cc reads
-// their mail into lanes, scheduler_turns.cc gives each its turn, and scheduler_deadlines.cc finds mail that cannot wait for it.
+// have work (leadership, events, the index of due destinations), scheduler_windows.cc reads their
+// mail into lanes, scheduler_turns.cc gives each its turn, and scheduler_deadlines.cc finds mail
+// that cannot wait for it.
 // Threads: as Scheduler.
 #pragma once
 
@@ -22,6 +23,7 @@
 #include "queue/schedule/attempt_permits.h"
 #include "queue/schedule/backoff.h"
 #include "queue/schedule/destination.h"
+#include "queue/schedule/in_flight.h"
 #include "queue/schedule/route_lookup.h"
 #include "queue/schedule/scheduler.h"
 #include "queue/schedule/scheduler_types.h"
@@ -79,26 +81,6 @@ class Scheduler::Core {
   bool leading() const { return leading_; }
 
  private:
-  struct InFlight {
-    uint64_t attempt_id = 0;
-    std::string destination;
-    // Permits that are not yet released.
-    std::optional<uint32_t> slot;
-    std::optional<std::pair<LimitKey, uint32_t>> next_hop;
-    std::shared_ptr<const ReceiverRoute> receiver;
-    std::shared_ptr<const Originator> originator;  // Of its lane; null if lanes have changed.
-    Scope mail;
-    bool has_reservation = false;  // At that receiver.
-    bool rescheduled = false;  // It is to end unsent, and be granted again for an open connection.
-    bool has_stream_message = false;  // It counts for the rate of its stream.
-    bool has_others = false;  // The mail has hosts other than the next hop: see BackoffBounds.
-    std::string route;        // See Route::name.
-    BackoffBounds backoff;    // The route's backoff bounds.
-    absl::Duration began;
-    // The destination and position under which the unit is ready in the tables, according to the
-    // events so far.
-    std::optional<std::pair<std::string, ReadyUnit>> ready;
-  };
   enum class Turn { kGone, kIdle, kGranted };
 
   Destination* Find(std::string_view name);

@@ -5,7 +5,7 @@
 //   - A refusal lowers the narrowest throttle that was holding this mail back.
 //   - If there is none, it starts a throttle for its sender domain and recipient domain.
 //   - Three of those are evidence of a wider scope: one sender domain, one recipient domain, or all
-//     mail. A throttle that is too wide gets no further refusals, so its rate doubles until it ends.
+//     mail. One that is too wide gets no further refusals, so its rate doubles until it ends.
 //   - The narrowest throttles may stand for one limit. So they wait for each other's first probes,
 //     and share one probe while the receiver accepts nothing.
 //

@@ -73,7 +73,8 @@ struct Situation {
 
   // With one to twenty senders, and limits that may be a thousand times below the ceiling.
   static Situation Draw(uint64_t seed);
-  // Fixed ones: throttled senders and domains beside others, limits that end, a smarthost, and no limit.
+  // Fixed ones: throttled senders and domains beside others, limits that end, a smarthost, and no
+  // limit.
   static std::vector<Situation> Named();
   std::string Describe() const;
 

@@ -81,7 +81,7 @@ class SituationSim final : DefaultCluster, RemoteScript {
     envelope->reverse_path = format("s{}@{}", token, envelope->reverse_path_key);
     if (flow.is_bulk) envelope->stream = "bulk";
     SubmitTo(node, envelope, std::move(facts), /*must_accept=*/true);
-    // If another node leads the group, nothing but the node's next tick would resume the submission.
+    // If another node leads the group, only the node's next tick would resume the submission.
     for (const int milliseconds : {10, 50}) {
       loop_.After(absl::Milliseconds(milliseconds), [&node] { Inside(node).WakeIo(); });
     }

@@ -22,7 +22,7 @@ struct SituationRun {
   std::string error = {};  // A violated guarantee, such as a bounce.
 };
 
-// It ends when all mail has arrived, or after `seconds_max`. `trace` prints each refusal and arrival.
+// It ends when all mail has arrived, or after `seconds_max`. `trace` prints each result.
 SituationRun RunSituation(const Situation& situation, double seconds_max, bool trace = false);
 
 }  // namespace holdfast::raft_test
