@@ -95,8 +95,7 @@ void AdaptiveLimit::Slow(const Receiver& receiver, const ReceiverLease& lease,
                          const ReceiverFeedback& feedback, const Load& load, absl::Duration now,
                          ThrottleVerdict* verdict) {
   const Deferral& deferral = *feedback.deferral;
-  const bool is_session =
-      deferral.stage == Deferral::Stage::kGreeting || deferral.names_connections();
+  const bool is_session = deferral.stage == Deferral::Stage::kGreeting;
   const Scope& mail = is_session ? Scope() : lease.mail;
   const Throttle* const binding = throttles_.Binding(mail, lease.began);
   // Of several scopes that are refused together, one counts.
@@ -109,15 +108,18 @@ void AdaptiveLimit::Slow(const Receiver& receiver, const ReceiverLease& lease,
     verdict->kind = Throttling::kNone;
     return;
   }
-  if (!is_refusing()) refusing_since_ = now;
+  if (!is_refusing() || throttles_.all().empty()) refusing_since_ = now;
   if (lease.began > last_refusal_) last_refusal_ = now;
   const double recent = std::max(DeliveryRate(now), 1.0);
   full_rate_ = throttles_.all().empty() ? recent : std::max(full_rate_, recent);
   const Throttle* const lowered = throttles_.OnRefusal(
-      receiver, mail, deferral,
-      {lease.began, !is_session && NoteRefused(feedback.mailbox) ? feedback.attempts : 0,
-       full_rate_, now - refusing_since_},
-      last_delivery_, now);
+      {receiver,
+       mail,
+       deferral,
+       {lease.began, !is_session && NoteRefused(feedback.mailbox) ? feedback.attempts : 0,
+        full_rate_, now - refusing_since_},
+       last_delivery_},
+      now);
   verdict->lowered_rate = lowered != nullptr && lowered->rate.rounds() == 1 &&
                           (!is_session || now - last_delivery_ < kWorkedWithin);
   if (Throttle* const all = load.works_for_peer ? throttles_.Find({}) : nullptr) {
@@ -128,19 +130,25 @@ void AdaptiveLimit::Slow(const Receiver& receiver, const ReceiverLease& lease,
 void AdaptiveLimit::OnBlock(const Receiver& receiver, const ReceiverLease& lease,
                             const ReceiverFeedback& feedback, const Load& load,
                             absl::Duration now) {
+  if (receiver.is_configured) return;
+  last_refusal_ = refusing_since_ = now;
   if (blocked_since_ <= load.any_delivery) {
     blocked_since_ = now;
     blocked_mailboxes_ = 0;
     refused_mailboxes_.clear();
   }
   if (!NoteRefused(feedback.mailbox)) ++blocked_mailboxes_;
-  if (receiver.is_configured || now - blocked_since_ < kBlockTimeToClose ||
-      blocked_mailboxes_ < kBlockedMailboxesToClose) {
+  if (now - blocked_since_ < kBlockTimeToClose || blocked_mailboxes_ < kBlockedMailboxesToClose) {
     return;
   }
   reply_ = feedback.deferral->text;
-  throttles_.OnRefusal(receiver, {}, *feedback.deferral, {lease.began, 0, 1, now - blocked_since_},
-                       last_delivery_, now);
+  // The trials of its pause probe too, so the waits are twice as long.
+  throttles_.OnRefusal({receiver,
+                        {},
+                        *feedback.deferral,
+                        {lease.began, 0, 1, 2 * (now - blocked_since_)},
+                        last_delivery_},
+                       now);
 }
 
 ThrottleVerdict AdaptiveLimit::OnEnd(const Receiver& receiver, const ReceiverLease& lease,

@@ -48,7 +48,7 @@ class AdaptiveLimit {
 
   uint32_t connections() const { return connections_; }
   bool has_connection_limit() const { return refusal_signature_ != 0; }
-  // Mail was throttled, and none has been delivered since.
+  // Mail was throttled or blocked, and none has been delivered since.
   bool is_refusing() const { return last_refusal_ > last_delivery_; }
   absl::Duration last_delivery() const { return last_delivery_; }
   // Messages per second, over about the last ten seconds.

@@ -12,7 +12,7 @@ constexpr double kLowestRate = 1.0 / 60;
 constexpr double kGrowth = 0.3;  // With each delivery, so the rate doubles in about two seconds.
 
 // A measured rate is held for the last of these, and a closed scope waits for each in turn.
-constexpr std::array kRoundWaits = {absl::Seconds(2), absl::Seconds(10), absl::Seconds(55)};
+constexpr std::array kRoundWaits = {absl::Seconds(2), absl::Seconds(10), absl::Seconds(60)};
 constexpr uint32_t kLastRound = kRoundWaits.size() - 1;
 // A few deliveries say little, so the rate that was held counts like so long a measurement.
 constexpr double kHeldSeconds = 4;
@@ -80,7 +80,9 @@ void AdaptiveRate::Lower(const Refusal& refusal, absl::Duration now) {
     const double seconds = absl::ToDoubleSeconds(now - since_) - idle_seconds_ + held_seconds;
     // A part of a message was left in the allowance at the last refusal.
     const double measured = (accepted_ - 0.5 + held_ * held_seconds) / seconds;
-    rate_ = held_ = std::min(std::max(measured, kLowestRate), rate_);
+    // A small allowance overflows while the rate is held, and only the probe shows what was lost.
+    const double probed = HasHeld(now) ? rate_ / 6 : 0;
+    rate_ = held_ = std::min(std::max({measured, probed, kLowestRate}), rate_);
     hold_until_ = now + kRoundWaits.back();
   } else {
     Restart();
@@ -118,9 +120,11 @@ void AdaptiveRate::Adopt(const Receiver& receiver, double rate, double full_rate
   since_ = tokens_at_ = limited_at_ = now;
 }
 
-void AdaptiveRate::WaitLike(const AdaptiveRate& other) {
-  wait_until_ = std::max(wait_until_, other.wait_until_);
-  repeat_until_ = std::max(repeat_until_, other.repeat_until_);
+void AdaptiveRate::WaitBefore(const AdaptiveRate& other) {
+  // The scope that was refused longest ago goes first.
+  const absl::Duration lead = std::min((other.refused_at_ - refused_at_) / 50, kRoundWaits[1]);
+  wait_until_ = std::max(wait_until_, other.wait_until_ - lead);
+  repeat_until_ = std::max(repeat_until_, other.repeat_until_ - lead);
 }
 
 void AdaptiveRate::YieldTo(const AdaptiveRate& other) {

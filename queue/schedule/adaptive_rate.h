@@ -38,8 +38,8 @@ class AdaptiveRate {
   void OnRefusal(const Receiver& receiver, const Refusal& refusal, absl::Duration now);
   // Starts from a rate that another node, or this one before its restart, has found.
   void Adopt(const Receiver& receiver, double rate, double full_rate, absl::Duration now);
-  // Waits at least as long as `other`.
-  void WaitLike(const AdaptiveRate& other);
+  // Shares the next probe of `other`, which has just been refused.
+  void WaitBefore(const AdaptiveRate& other);
   // Leaves the receiver's allowance to the next probe of `other`, in case both share it.
   void YieldTo(const AdaptiveRate& other);
   // Waits at most until `time`.

@@ -81,9 +81,11 @@ Throttling DeferralClassifier::Classify(const ReceiverFeedback& feedback,
     return Throttling::kMessagesPerConnection;
   }
   const bool may_be_surplus = is_greeting || (is_first_mail && (deferral.ends_session || is_limit));
-  if (around.has_other_connections &&
+  // Mail that is refused again and again is not refused for the connections of other mail.
+  const bool is_repeat = !is_greeting && feedback.extra_attempts >= 2;
+  if (around.has_other_connections && !is_repeat &&
       (deferral.names_connections() ||
-       (may_be_surplus && !is_known_rate && (is_greeting || feedback.extra_attempts < 2) &&
+       (may_be_surplus && !is_known_rate &&
         (around.has_worked || deferral.words != Deferral::Words::kOther)))) {
     return Throttling::kConnections;
   }

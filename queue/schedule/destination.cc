@@ -10,6 +10,14 @@ void Lane::PassOver(const ReadyUnit& unit) {
                   : Range{unit, unit};
 }
 
+std::string Destination::BeforeOldestLane() const {
+  const auto oldest = std::ranges::min_element(lanes_, {}, [](const auto& one) {
+    const Lane& lane = one.second;
+    return lane.window.empty() ? lane.passed->first : *lane.window.begin();
+  });
+  return oldest == lanes_.begin() ? "" : std::prev(oldest)->first;
+}
+
 void Destination::Drop(const Lane& lane) {
   if (lane.passed) {
     LeaveUnread(lane.passed->first);
@@ -83,6 +91,7 @@ void Destination::Clear() {
   read_to_ = kBeforeAllUnits;
   forgotten_.reset();
   waits_for_scope.reset();
+  served.clear();
   more = active;
 }
 

@@ -74,6 +74,8 @@ class Destination {
   // The lanes, by name. None stays empty.
   using Lanes = std::map<std::string, Lane, std::less<>>;
   Lanes& lanes() { return lanes_; }
+  // The name of the lane before the one with the earliest unit; empty if that is the first.
+  std::string BeforeOldestLane() const;
   // For a lane without units in the window. Its range is read again.
   void Drop(const Lane& lane);
   // Drops those without units in the window. ReadAgain() reads their ranges again.
@@ -126,6 +128,7 @@ class Destination {
   bool remembered = false;
   // The next hop in whose line it waits, if it is active but not in the ring.
   std::optional<LimitKey> parked_at;
+  std::string parked_for;                   // The sender domain whose turn it has there.
   std::list<Destination*>::iterator place;  // In the ring, that line, or the remembered ones.
   uint32_t granted_in_turn = 0;
   uint32_t overtaken = 0;  // At the head of its line, since its last grant.

@@ -164,12 +164,15 @@ uint32_t ReceiverLimits::ConnectionsOf(const Entry& entry, const std::string& na
 uint32_t ReceiverLimits::RoomAt(Entry& entry, const std::string& name) {
   Source& source = SourceOf(entry, name);
   uint32_t connections = ConnectionsOf(entry, name, source);
-  // Mail outside a refusal's scope finds out with one attempt whether the scope is wider.
-  if (source.limit->is_refusing()) connections = std::min(connections, 1 + StalledAt(source));
-  if (source.busy >= connections) {
-    source.full_at = now_;
-    return 0;
+  if (source.busy >= connections) source.full_at = now_;
+  // After a refusal, other mail and unused addresses find out with one attempt whether they work.
+  const auto is_refusing = [](const auto& one) { return one.second.limit->is_refusing(); };
+  const bool is_unused = source.limit->last_delivery() == -absl::InfiniteDuration();
+  if (source.limit->is_refusing() ||
+      (is_unused && std::ranges::any_of(entry.sources, is_refusing))) {
+    connections = std::min(connections, 1 + StalledAt(source));
   }
+  if (source.busy >= connections) return 0;
   Throttle* const all = source.limit->throttles().Find({});
   if (all == nullptr) return connections - source.busy;
   if (all->rate.rounds() > 0) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 #include <functional>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -201,6 +202,44 @@ TEST_F(ReceiverLimitsTest, OnlyMailThatWasRefusedHereLeavesTheProbeToOtherMail) 
   EXPECT_EQ(limits_.RepeatWait("mx", "", mail_, mailboxes_ + 1), absl::ZeroDuration());
 }
 
+TEST_F(ReceiverLimitsTest, ASenderRefusedBesideAClosedOneHasAProbeOfItsOwn) {
+  Offer(30, [] { return false; });
+  Refuse({"b.test", "one.test"});
+  Wait(2.1);
+  EXPECT_TRUE(MaySend(mail_));
+}
+
+TEST_F(ReceiverLimitsTest, ClosedSendersTakeTurnsAtTheProbe) {
+  std::map<std::string, int> probes;
+  for (; limits_.now() < absl::Hours(1); Wait(0.05)) {
+    for (const char* sender : {"a.test", "b.test"}) {
+      mail_.sender = sender;
+      if (!MaySend(mail_)) continue;
+      Defer(Begin(), kTooFast);
+      probes[sender] += limits_.now() > absl::Minutes(1) ? 1 : 0;
+    }
+  }
+  EXPECT_GE(std::min(probes["a.test"], probes["b.test"]), 4);
+  EXPECT_LE(probes["a.test"] + probes["b.test"], 20);
+}
+
+TEST_F(ReceiverLimitsTest, OneSendersRefusalsAtNewDomainsDoNotKeepAllMailThrottled) {
+  Defer(Begin(), kBusyGreeting);
+  Offer(5, [] { return true; });
+  mail_.domain = "two.test";
+  Defer(BeginWhenAllowed(), kTooFast);
+  mail_.domain = "three.test";
+  Defer(BeginWhenAllowed(), kTooFast);
+  EXPECT_FALSE(MaySend({"a.test", "four.test"}));
+  mail_.sender = "b.test";
+  Offer(15, [] { return true; });
+  EXPECT_GE(Offer(5, [] { return true; }).delivered, 99);
+}
+
+TEST_F(ReceiverLimitsTest, ASmallBurstDoesNotKeepTheRateLow) {
+  EXPECT_GT(Offer(600, Bucket(0.5, 2)).delivered, 150);
+}
+
 TEST_F(ReceiverLimitsTest, DeliveriesEndAScopeThatIsTooWide) {
   for (const char* sender : {"a.test", "b.test", "c.test"}) Refuse({sender, "one.test"});
   mail_.sender = "d.test";
@@ -237,9 +276,9 @@ TEST_F(ReceiverLimitsTest, AnyRateIsFoundAndItsEndIsNoticed) {
     mail_.sender = format("s{}.test", seed);
     SCOPED_TRACE(format("{} a second", rate));
     const Tally limited = Offer(1200, Bucket(rate, 2 + rate * (2 + 18 * random.Unit())));
-    EXPECT_GT(limited.delivered, 0.7 * 1200 * rate);
-    EXPECT_LE(limited.refused, 30);
-    Offer(110, [] { return true; });
+    EXPECT_GT(limited.delivered, 0.75 * 1200 * rate);
+    EXPECT_LE(limited.refused, 2 + 30);  // The first two, and 1.5 a minute.
+    Offer(115, [] { return true; });
     EXPECT_GE(Offer(5, [] { return true; }).delivered, 99);
     Wait(100);
   }

@@ -252,16 +252,15 @@ const LimitKey* Scheduler::Core::FullHop(const Destination& destination,
 
 void Scheduler::Core::Park(Destination& destination, const LimitKey& line, bool at_front) {
   destination.parked_at = line;
-  std::list<Destination*>& parked = parked_[line];
-  parked.splice(at_front ? parked.begin() : parked.end(), ring_, destination.place);
+  parked_[line].Join(destination, ring_, at_front);
 }
 
 void Scheduler::Core::Unpark(Destination& destination) {
   if (!destination.parked_at) return;
   const auto line = parked_.find(*destination.parked_at);
   destination.parked_at.reset();
-  ring_.splice(ring_.end(), line->second, destination.place);
-  if (line->second.empty()) parked_.erase(line);
+  line->second.Leave(destination, ring_);
+  if (line->second.places().empty()) parked_.erase(line);
 }
 
 bool Scheduler::Core::FreeRingSlot(const Destination* asking) {
@@ -277,13 +276,13 @@ bool Scheduler::Core::FreeRingSlot(const Destination* asking) {
     return nullptr;
   };
   const auto is_shorter = [](const auto& one, const auto& other) {
-    return one.second.size() < other.second.size();
+    return one.second.places().size() < other.second.places().size();
   };
   const auto line = from_served_only ? parked_.find(*FullHop(*asking, waits_for_))
                                      : std::max_element(parked_.begin(), parked_.end(), is_shorter);
   Destination* found = find_in(ring_.begin(), ring_.end());
   if (found == nullptr && line != parked_.end()) {
-    found = find_in(line->second.rbegin(), line->second.rend());
+    found = find_in(line->second.places().rbegin(), line->second.places().rend());
   }
   if (found == nullptr) return false;
   found->refilled = absl::InfinitePast();
@@ -458,7 +457,7 @@ void Scheduler::Core::OnPauses() {
   if (!subqueue_.is_default()) stream_limits_ = route_lookup_.StreamLimits(subqueue_.stream);
   const bool had_routes = std::exchange(by_originator_, route_lookup_.DependsOnOriginator());
   for (auto& [key, attempt] : in_flight_) attempt.originator = nullptr;
-  while (!parked_.empty()) Unpark(*parked_.begin()->second.front());
+  while (!parked_.empty()) Unpark(*parked_.begin()->second.places().front());
   for (auto& [name, destination] : destinations_) {
     destination.closed_until = absl::InfinitePast();
     if (had_routes || by_originator_) {  // The grouping is no longer known.

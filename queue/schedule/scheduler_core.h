@@ -24,6 +24,7 @@
 #include "queue/schedule/backoff.h"
 #include "queue/schedule/destination.h"
 #include "queue/schedule/in_flight.h"
+#include "queue/schedule/line.h"
 #include "queue/schedule/route_lookup.h"
 #include "queue/schedule/scheduler.h"
 #include "queue/schedule/scheduler_types.h"
@@ -128,7 +129,7 @@ class Scheduler::Core {
   void ForEachActive(const Visit& visit) const {
     for (Destination* const one : ring_) visit(*one);
     for (const auto& [next_hop, line] : parked_) {
-      for (Destination* const one : line) visit(*one);
+      for (Destination* const one : line.places()) visit(*one);
     }
   }
   void Deactivate(Destination& destination);
@@ -211,8 +212,9 @@ class Scheduler::Core {
   // Records a refused permit. False: the destination's other lanes may still proceed.
   bool WaitAt(Destination& destination, Lane& lane, const LimitKey& lacking);
   void GrantInTurn(absl::Time now, const TablesReader& reader, std::vector<Grant>* grants);
-  // Serves the line of each next hop until that has no permit left.
-  void GrantToParked(absl::Time now, const TablesReader& reader, std::vector<Grant>* grants);
+  // Serves the line of each next hop, or of each scope, until that has no permit left.
+  void GrantToParked(bool scopes, absl::Time now, const TablesReader& reader,
+                     std::vector<Grant>* grants);
   // The first of the line, unless one just behind it can use a connection that has become free.
   Destination& NextInLine(const std::list<Destination*>& line) const;
   bool MayGoOn(const std::vector<Grant>& grants) const {
@@ -263,7 +265,7 @@ class Scheduler::Core {
   std::list<Destination*> ring_;        // Active destinations, in the order of service.
   std::list<Destination*> remembered_;  // Oldest first.
   // Active destinations that wait for a full next hop. A round visits only the first of each line.
-  std::map<LimitKey, std::list<Destination*>> parked_;
+  std::map<LimitKey, Line> parked_;
   size_t active_ = 0;  // In the ring and parked.
   std::map<UnitKey, InFlight> in_flight_;
   mutable MessageCache<const Originator> originators_;  // A message's sender and user never change.

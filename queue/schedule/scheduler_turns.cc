@@ -41,9 +41,10 @@ bool Scheduler::Core::MustWait(Destination& destination, Lane& lane) {
 Lane* Scheduler::Core::NextLane(Destination& destination, absl::Time now,
                                 const TablesReader& reader) {
   Destination::Lanes& lanes = destination.lanes();
-  // Reading adds and drops lanes, so the position is a name.
-  std::string name = destination.served;
   do {
+    // Reading adds and drops lanes, so the position is a name.
+    std::string name =
+        destination.served.empty() ? destination.BeforeOldestLane() : destination.served;
     for (size_t left = lanes.size(); left > 0 && !lanes.empty(); --left) {
       const auto next = lanes.upper_bound(name);
       Lane& lane = (next == lanes.end() ? lanes.begin() : next)->second;
@@ -219,17 +220,19 @@ Destination& Scheduler::Core::NextInLine(const std::list<Destination*>& line) co
   return *line.front();
 }
 
-void Scheduler::Core::GrantToParked(absl::Time now, const TablesReader& reader,
+void Scheduler::Core::GrantToParked(bool scopes, absl::Time now, const TablesReader& reader,
                                     std::vector<Grant>* grants) {
   // A different line comes first in each round, in case there is not room for all.
   std::vector<std::pair<LimitKey, size_t>> lines;
   lines.reserve(parked_.size());
-  for (const auto& [next_hop, line] : parked_) lines.emplace_back(next_hop, line.size());
+  for (const auto& [next_hop, line] : parked_) {
+    if (next_hop.is_scope() == scopes) lines.emplace_back(next_hop, line.places().size());
+  }
   for (size_t i = 0; i < lines.size(); ++i) {
     const auto& [next_hop, length] = lines[(round_ + i) % lines.size()];
     for (size_t left = length; left > 0 && MayGoOn(*grants); --left) {
-      Destination& head = *parked_.at(next_hop).front();
-      Destination& destination = NextInLine(parked_.at(next_hop));
+      Destination& head = *parked_.at(next_hop).places().front();
+      Destination& destination = NextInLine(parked_.at(next_hop).places());
       const bool overtakes = &destination != &head;
       Unpark(destination);
       const Turn turn = TakeTurn(destination, now, reader, grants);
@@ -241,7 +244,7 @@ void Scheduler::Core::GrantToParked(absl::Time now, const TablesReader& reader,
       const bool is_apart = full->is_scope() || (next_hop.is_receiver() && !next_hop.is_scope());
       if (!lacking_.contains(next_hop) && is_apart) continue;
       Park(destination, next_hop, /*at_front=*/true);
-      std::list<Destination*>& line = parked_.at(next_hop);
+      std::list<Destination*>& line = parked_.at(next_hop).places();
       line.splice(line.begin(), line, head.place);
       lacking_[*full] += static_cast<uint32_t>(left - 1);
       break;
@@ -254,7 +257,11 @@ void Scheduler::Core::GrantInTurn(absl::Time now, const TablesReader& reader,
   // Ends when a whole round grants nothing.
   ++round_;
   stream_is_short_ = false;
-  GrantToParked(now, reader, grants);
+  // Destinations with several lanes wait for their scopes in the ring, so that goes first in half of
+  // the rounds. Rounds may come in any rhythm, so their number is scrambled.
+  const bool ring_first = (round_ * 0x9E3779B97F4A7C15ULL >> 63) != 0;
+  GrantToParked(/*scopes=*/false, now, reader, grants);
+  if (!ring_first) GrantToParked(/*scopes=*/true, now, reader, grants);
   size_t idle = 0;
   while (idle < ring_.size() && MayGoOn(*grants)) {
     Destination& destination = *ring_.front();
@@ -270,6 +277,7 @@ void Scheduler::Core::GrantInTurn(absl::Time now, const TablesReader& reader,
       ++idle;
     }
   }
+  if (ring_first) GrantToParked(/*scopes=*/true, now, reader, grants);
   WaitFor(std::exchange(lacking_, {}));
 }
 

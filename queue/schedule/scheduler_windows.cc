@@ -13,8 +13,8 @@ namespace {
 // A window kept full by events alone would hide retries that came due in the tables.
 constexpr absl::Duration kReadAgainAfter = absl::Seconds(5);
 // List rows per tick, for turns and for reading ahead each. A message's row counts for several.
-constexpr size_t kReadsPerTick = 5000;
-constexpr size_t kReadsPerMessage = 4;
+constexpr size_t kReadsPerTick = 6000;
+constexpr size_t kReadsPerMessage = 5;
 
 struct ListedUnit {
   ReadyUnit unit;
@@ -106,7 +106,11 @@ Lane* Scheduler::Core::FindOrAddLane(Destination& destination, std::string_view 
   if (!lane.has_all_senders && !MakeRoom(destination)) return nullptr;
   const size_t idle_max = options_.idle_lanes_max / (active_ + 1) + 1;
   if (lanes.size() > destination.filled_lanes() + idle_max) destination.DropIdleLanes();
-  if (std::exchange(destination.waits_for_scope, std::nullopt)) Unpark(destination);
+  // Its place in a line was that of the other senders.
+  const bool has_late_place =
+      destination.parked_at && parked_.at(*destination.parked_at).SharesTurn(destination);
+  if (std::exchange(destination.waits_for_scope, std::nullopt) || has_late_place)
+    Unpark(destination);
   std::string name = lane.name;
   return &lanes.emplace(std::move(name), std::move(lane)).first->second;
 }

@@ -92,6 +92,21 @@ TEST_P(SenderTurnsTest, ABacklogDelaysAnotherSenderByOneTurn) {
   EXPECT_NEAR(std::count(order.begin(), order.begin() + 500, "second.test"), 250, 5);
 }
 
+TEST_P(SenderTurnsTest, ABacklogForManyDomainsOfOneHostDelaysAnotherSenderByOneTurn) {
+  route_lookup_.next_hop_of = [](std::string_view) {
+    return NextHopLimits{
+        kHost, "smart.test", {.concurrency_max = 1, .backoff = {}, .expiry = {}, .paused = {}}};
+  };
+  for (int i = 0; i < 200; ++i) Queue("first.test", 2, format("d{}.test", i));
+  Run(0.5);
+  Queue("second.test", 5, "d150.test");
+  Queue("third.test", 5);
+  const std::vector<std::string> order = Run(1.5);
+  EXPECT_EQ(std::ranges::count(order, "second.test"), 5);
+  EXPECT_EQ(std::ranges::count(order, "third.test"), 5);
+  EXPECT_GE(std::ranges::count(order, "first.test"), 5);
+}
+
 TEST_P(SenderTurnsTest, ANewLeaderFindsMailBehindAThrottledBacklogAndReadsThatOnce) {
   Throttle("first.test");
   Queue("first.test", 5000);
@@ -131,6 +146,25 @@ TEST_P(SenderTurnsTest, AllMailOfDrawnSendersLeavesOnceWithinTheBounds) {
     EXPECT_EQ(sent + Run(60).size(), last_id_ - before) << "seed " << seed;
     EXPECT_EQ(scheduler_->counts().lanes, 0u);
   }
+}
+
+TEST_P(SenderTurnsTest, ANewLeaderPassesAMillionThrottledUnitsWithinTenSeconds) {
+  if (GetParam() < kSenderDomainStateVersion) GTEST_SKIP() << "each message would be read";
+  Throttle("first.test");
+  Queue("first.test", 1);
+  const std::string value = EncodeListValue(INT64_MAX, "first.test");
+  const int64_t due_us = absl::ToUnixMicros(AtSecond(now_));
+  for (uint32_t i = 0; i < 1'000'000; ++i) {
+    const UnitKey unit{QueueId::FromParts(i, 2, i), 0};
+    queue_.tables().Put(
+        EncodeListKey({UnitList::kReady, kDefaultPool, "big.test", kDefaultClass, due_us, unit}),
+        value);
+  }
+  now_ += 1;
+  Queue("second.test", 1);
+  Lead();
+  EXPECT_EQ(Run(10).size(), 1u);
+  EXPECT_LE(scheduler_->counts().window_units, 200u);
 }
 
 INSTANTIATE_TEST_SUITE_P(Versions, SenderTurnsTest,

@@ -1,6 +1,7 @@
 #include "queue/schedule/throttles.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <string_view>
 #include <tuple>
@@ -57,47 +58,61 @@ Throttle* Throttles::Binding(const Scope& mail, absl::Duration began) {
 Scope Throttles::WiderScope(const Scope& mail) const {
   std::set<std::string_view> senders;
   size_t of_sender = 0;
-  bool is_one_domain = true;
+  size_t at_domain = 0;
   for (const Throttle& one : throttles_) {
     if (!one.scope.is_narrowest()) break;
-    senders.insert(one.scope.sender);
     of_sender += one.scope.sender == mail.sender ? 1 : 0;
-    is_one_domain &= one.scope.domain == mail.domain;
+    if (Find({one.scope.sender, ""}) != nullptr) continue;  // That explains it.
+    senders.insert(one.scope.sender);
+    at_domain += one.scope.domain == mail.domain ? 1 : 0;
   }
-  if (senders.size() >= kRefusedToWiden) return {"", is_one_domain ? mail.domain : ""};
-  return {mail.sender, of_sender >= kRefusedToWiden ? "" : mail.domain};
+  if (of_sender >= kRefusedToWiden) return {mail.sender, ""};
+  if (at_domain >= kRefusedToWiden) return {"", mail.domain};
+  return senders.size() >= kRefusedToWiden ? Scope() : mail;
 }
 
-const Throttle* Throttles::OnRefusal(const Receiver& receiver, const Scope& mail,
-                                     const Deferral& deferral, const AdaptiveRate::Refusal& refusal,
-                                     absl::Duration last_delivery, absl::Duration now) {
-  const auto charge = [&](Throttle& throttle) -> const Throttle* {
-    if (!throttle.rate.IsNew(refusal.began)) return nullptr;
-    // The closure of other scopes must not keep out mail that was not refused.
-    AdaptiveRate::Refusal own = refusal;
-    if (throttle.scope != mail) own.lasted = absl::ZeroDuration();
-    throttle.rate.OnRefusal(receiver, own, now);
-    throttle.reply = deferral.text;
-    throttle.signature = deferral.signature;
-    for (Throttle& one : throttles_) {
-      if (!one.scope.is_narrowest() || &one == &throttle) continue;
-      if (one.rate.rounds() > 0 && last_delivery < one.rate.refused_at())
-        one.rate.WaitLike(throttle.rate);
-      if (throttle.scope.is_narrowest()) one.rate.YieldTo(throttle.rate);
-    }
-    return &throttle;
-  };
-  const Throttle* const binding = Binding(mail, refusal.began);
-  Scope scope = binding == nullptr ? mail : binding->scope;
-  if (scope == mail && binding != nullptr) return charge(FindOrAdd(mail));
-  // Other mail in the wider scope may be refused for limits of its own.
-  const Throttle* const narrow = charge(FindOrAdd(mail));
-  if (scope == mail && mail.is_narrowest()) scope = WiderScope(mail);
-  return scope == mail ? narrow : charge(FindOrAdd(scope));
+const Throttle* Throttles::Charge(const Scope& scope, const Refused& refused, absl::Duration now) {
+  Throttle& throttle = FindOrAdd(scope);
+  if (!throttle.rate.IsNew(refused.refusal.began)) return nullptr;
+  // The closure of other scopes keeps out no mail before it has had a probe of its own.
+  AdaptiveRate::Refusal refusal = refused.refusal;
+  if (scope != refused.mail || (!scope.is_all() && throttle.rate.rounds() == 0))
+    refusal.lasted = {};
+  throttle.rate.OnRefusal(refused.receiver, refusal, now);
+  throttle.reply = refused.deferral.text;
+  throttle.signature = refused.deferral.signature;
+  throttle.refused_sender = refused.mail.sender;
+  for (Throttle& one : throttles_) {
+    if (one.scope.sender.empty() || &one == &throttle) continue;
+    const bool is_closed = one.rate.rounds() > 1 && refused.last_delivery < one.rate.refused_at();
+    if (one.scope.is_narrowest() && is_closed) one.rate.WaitBefore(throttle.rate);
+    if (scope.is_narrowest() && !one.scope.Covers(scope)) one.rate.YieldTo(throttle.rate);
+  }
+  return &throttle;
+}
+
+const Throttle* Throttles::OnRefusal(const Refused& refused, absl::Duration now) {
+  const Scope& mail = refused.mail;
+  const Throttle* const binding = Binding(mail, refused.refusal.began);
+  if (mail.is_all() || (binding != nullptr && binding->scope == mail))
+    return Charge(mail, refused, now);
+  std::optional<Scope> wider;
+  if (binding != nullptr) {
+    // One sender's refusals alone are no evidence against the address.
+    const bool is_alone = binding->refused_sender.empty() || binding->refused_sender == mail.sender;
+    const bool narrows = binding->scope.is_all() && is_alone && binding->rate.rounds() < 2;
+    wider = narrows ? Scope{mail.sender, ""} : binding->scope;
+  }
+  const Throttle* const narrowest = Charge(mail, refused, now);
+  if (!wider) wider = WiderScope(mail);
+  return *wider == mail ? narrowest : Charge(*wider, refused, now);
 }
 
 void Throttles::DropObsolete(absl::Duration now) {
-  std::erase_if(throttles_, [now](const Throttle& one) { return one.rate.IsObsolete(now); });
+  // A closed address is remembered, because its mail may be paused or wait elsewhere meanwhile.
+  std::erase_if(throttles_, [now](const Throttle& one) {
+    return one.rate.IsObsolete(now) && !(one.scope.is_all() && one.rate.rounds() > 1);
+  });
 }
 
 }  // namespace holdfast::queue

@@ -6,6 +6,7 @@
 //   - If there is none, it starts a throttle for its sender domain and recipient domain.
 //   - Three of those are evidence of a wider scope: one sender domain, one recipient domain, or all
 //     mail. One that is too wide gets no further refusals, so its rate doubles until it ends.
+//   - The throttle of all mail is lowered only by a change of the refused sender.
 //   - The narrowest throttles may stand for one limit. So they wait for each other's first probes,
 //     and share one probe while the receiver accepts nothing.
 //
@@ -30,6 +31,7 @@ struct Throttle {
   AdaptiveRate rate = {};
   std::string reply = {};
   uint64_t signature = 0;
+  std::string refused_sender = {};  // In the last round.
 };
 
 class Throttles {
@@ -47,16 +49,21 @@ class Throttles {
   // The narrowest that was holding the mail back when its attempt began, or nullptr.
   Throttle* Binding(const Scope& mail, absl::Duration began);
 
-  // `mail` is Scope() if the refusal cannot depend on the message. `last_delivery`: in any scope.
+  struct Refused {
+    const Receiver& receiver;
+    const Scope& mail;  // Scope() if the refusal cannot depend on the message.
+    const Deferral& deferral;
+    AdaptiveRate::Refusal refusal;
+    absl::Duration last_delivery;  // In any scope.
+  };
   // Returns the throttle that has begun a round of refusals, or nullptr.
-  const Throttle* OnRefusal(const Receiver& receiver, const Scope& mail, const Deferral& deferral,
-                            const AdaptiveRate::Refusal& refusal, absl::Duration last_delivery,
-                            absl::Duration now);
+  const Throttle* OnRefusal(const Refused& refused, absl::Duration now);
   void DropObsolete(absl::Duration now);
 
  private:
   // The scope that the narrowest throttles suggest for this mail; `mail` if none is wider.
   Scope WiderScope(const Scope& mail) const;
+  const Throttle* Charge(const Scope& scope, const Refused& refused, absl::Duration now);
 
   std::vector<Throttle> throttles_;
 };

@@ -89,7 +89,8 @@ void AddWaitToPace(const NodeEnv& env, const ShareExchange::Waiting& waiting, bo
   pace->set_advice(text.advice.empty() ? kAdaptiveLimitAdvice : text.advice);
   pace->set_wait(text.text);
   pace->set_delay(text.delay.SerializeAsString());
-  const bool is_limit = why == Why::kRate || why == Why::kConnections;
+  const bool is_limit =
+      why == Why::kRate || why == Why::kConnections || !waiting.wait.scope.empty();
   if (is_limit && (has_waiters || is_adaptive)) pace->set_waits_for(text.waits_for);
 }
 

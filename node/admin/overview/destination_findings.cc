@@ -281,7 +281,8 @@ const std::string& CauseOf(const Judged& one) {
   if (facts.waiting == 0) return facts.bounce.empty() ? facts.deferral.text : facts.bounce;
   // While mail flows, a deferral concerns only a few of the recipients.
   const bool flows = one.verdict.trouble != Trouble::kStuck || facts.deferral.text.empty();
-  if (!facts.limit.empty() && flows && !facts.login_refused) return facts.limit;
+  const bool names_deferral = facts.limit.find(facts.deferral.text) != std::string::npos;
+  if (!facts.limit.empty() && (flows || names_deferral) && !facts.login_refused) return facts.limit;
   return facts.login_refused || facts.deferral.text.empty() ? facts.held_up : facts.deferral.text;
 }
 

@@ -134,7 +134,7 @@ constexpr NamedRule kOutcomeRules[] = {
        return on.facts.wide->is_suspected && !on.is_left_to_others();
      }},
     {OutcomeRule::kThrottled, "throttled",
-     "the receiver limits the connections or the rate of the source address",
+     "the receiver limits the connections, or the rate of such mail",
      "retried as soon as the adaptive limit allows, without a step of the retry schedule",
      [](const Ruling& on) {
        const std::optional<absl::Duration>& wait = on.facts.throttle_wait;
