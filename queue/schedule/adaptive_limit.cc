@@ -52,6 +52,11 @@ void AdaptiveLimit::Adopt(const Receiver& receiver, double rate, double full_rat
   throttles_.FindOrAdd({}).rate.Adopt(receiver, rate, full_rate, now);
 }
 
+absl::Duration AdaptiveLimit::ClosedByBlockSince() const {
+  const bool is_closed = blocked_mailboxes_ > 0 && StateOf(throttles_.Find({})).is_closed();
+  return is_closed ? blocked_since_ : absl::InfiniteDuration();
+}
+
 bool AdaptiveLimit::HasRefused(uint64_t mailbox) const {
   return std::ranges::count(refused_mailboxes_, mailbox) > 0;
 }
@@ -138,9 +143,12 @@ void AdaptiveLimit::OnBlock(const Receiver& receiver, const ReceiverLease& lease
     refused_mailboxes_.clear();
   }
   if (!NoteRefused(feedback.mailbox)) ++blocked_mailboxes_;
-  if (now - blocked_since_ < kBlockTimeToClose || blocked_mailboxes_ < kBlockedMailboxesToClose) {
-    return;
+  if (load.any_closed_since < blocked_since_ && load.any_closed_since > load.any_delivery) {
+    blocked_since_ = load.any_closed_since;  // It is the same block.
+    blocked_mailboxes_ = kBlockedMailboxesToClose;
   }
+  if (now - blocked_since_ < kBlockTimeToClose || blocked_mailboxes_ < kBlockedMailboxesToClose)
+    return;
   reply_ = feedback.deferral->text;
   // The trials of its pause probe too, so the waits are twice as long.
   throttles_.OnRefusal({receiver,

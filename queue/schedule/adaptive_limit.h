@@ -31,6 +31,8 @@ class AdaptiveLimit {
     bool works_for_peer = false;
     uint32_t peer_connections = 0;
     absl::Duration any_delivery = -absl::InfiniteDuration();  // The last, from any address.
+    // The earliest block that has closed an address.
+    absl::Duration any_closed_since = absl::InfiniteDuration();
   };
 
   explicit AdaptiveLimit(const Receiver& receiver);
@@ -50,6 +52,8 @@ class AdaptiveLimit {
   bool has_connection_limit() const { return refusal_signature_ != 0; }
   // Mail was throttled or blocked, and none has been delivered since.
   bool is_refusing() const { return last_refusal_ > last_delivery_; }
+  // When the block began that has closed this address; infinite if there is none.
+  absl::Duration ClosedByBlockSince() const;
   absl::Duration last_delivery() const { return last_delivery_; }
   // Messages per second, over about the last ten seconds.
   double DeliveryRate(absl::Duration now) const;

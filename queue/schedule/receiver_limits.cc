@@ -334,6 +334,7 @@ ThrottleVerdict ReceiverLimits::End(const ReceiverLease& lease, const ReceiverFe
     }
     for (const auto& [name, one] : entry.sources) {
       load.any_delivery = std::max(load.any_delivery, one.limit->last_delivery());
+      load.any_closed_since = std::min(load.any_closed_since, one.limit->ClosedByBlockSince());
     }
   }
   const auto own = std::ranges::find(source.connections, lease.slot, &Connection::slot);
