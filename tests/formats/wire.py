@@ -85,7 +85,7 @@ READ_PAST = {
     "holdfast.peer_call.StoreOrigin: field 4": "earlier incarnations: the same",
     **{f"holdfast.peer_call.Probe: field {number}": "how far a probe got: an older node reads `reached`"
        for number in range(5, 11)},
-    "holdfast.peer_call.ShareAsk: field 320": "it takes tickets: an older coordinator issues none, so its share applies",
+    "holdfast.peer_call.ShareAsk: field 320": "it takes tickets: an older coordinator issues none, and shares apply",
     "holdfast.peer_call.ShareAsk: field 321": "its tickets: the same",
     "holdfast.peer_call.ShareGrant: field 320": "tickets for a rate: an older node keeps to its share",
     "holdfast.peer_call.Pace: field 7": "a sender domain: an older node has no limits by sender",

@@ -8,7 +8,7 @@ from internet_model import exists
 from internet_result import ROWS, Result, by_row, share
 
 KINDS = ("connections", "rate", "messages")
-HEADER = ["", "seeds", "50% s", "95% s", "99% s", "bound 95% s", "ratio", "throttled", "per 100",
+HEADER = ["", "seeds", "50% s", "95% s", "99% s", "bound 95% s", "ratio", "throttled", "per 100", "avoidable",
           "transactional p95 s", "duplicates", "bounced", "cores"]
 RECEIVER_HEADER = ["", "arrived", "last s", "bound s", "refused: connections", "rate", "messages", "greylisted",
                    "connections", "peak by source", "messages by source"]
@@ -48,6 +48,12 @@ def wrong_bounces(run: Result) -> int:
     return sum(map(exists, run.bounced))
 
 
+def avoidable_refusals(run: Result) -> int:
+    """Without those within a second of a limit's first one: their attempts were under way."""
+    first: dict[tuple[str, ...], float] = {}
+    return sum(at > first.setdefault(tuple(limit), at) + 1 for at, *limit in run.refusals)
+
+
 def cells(runs: list[Result]) -> list[str]:
     """Medians, but duplicates and bounces of valid mail are totals."""
     return [ROWS[runs[0].row].title, str(len(runs)),
@@ -56,6 +62,7 @@ def cells(runs: list[Result]) -> list[str]:
             _median((_time(run, 95, run.bound_to(95)) for run in runs), 2),
             f"{statistics.median(len(run.refusals) for run in runs):.0f}",
             f"{statistics.median(100 * len(run.refusals) / len(run.bound) for run in runs):.1f}",
+            f"{statistics.median(100 * avoidable_refusals(run) / len(run.bound) for run in runs):.1f}",
             _median((_latency(run) for run in runs if run.transactional or run.transactional_waiting), 1),
             str(sum(map(duplicates, runs))), str(sum(map(wrong_bounces, runs))),
             f"{statistics.median(run.cpu_seconds / run.seconds for run in runs):.2f}"]
