@@ -105,6 +105,8 @@ class Destination {
   // Time has passed: units may have become due, and what was forgotten is to be read again.
   void ReadAgain(absl::Time now);
   absl::Time read_again;  // When that was called, or it became active.
+  // Units become due until then, such as those of a node whose clock is ahead.
+  absl::Time expects_until = absl::InfinitePast();
 
   void SetRoute(Route route);
   const Route& route() const { return route_; }  // Of all its mail.

@@ -367,7 +367,10 @@ void Scheduler::Core::OnDue(const UnitDue& event, absl::Time now) {
   // The unit may be in the window with another due time.
   if (destination != nullptr && destination->Remove(event.key)) --window_units_;
   if (event.due > now) {  // The sweep will find its wake row.
-    if (destination != nullptr) destination->LeaveUnread(unit);
+    if (destination == nullptr) return;
+    destination->LeaveUnread(unit);
+    if (event.due < now + kLookAgain)
+      destination->expects_until = std::max(destination->expects_until, event.due);
     return;
   }
   if (is_in_flight) attempt->second.ready.emplace(event.destination, unit);

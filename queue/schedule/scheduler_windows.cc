@@ -238,6 +238,7 @@ void Scheduler::Core::ReadAhead(absl::Time now, const TablesReader& reader) {
   const bool is_full = active_ >= options_.destinations_active_max;
   std::vector<Destination*> unread;
   ForEachActive([&](Destination& one) {
+    one.more |= one.refilled < one.expects_until;
     const bool may_have_more = one.more || IsStale(one, now);
     if (may_have_more && (!is_full || one.waits_for_scope)) unread.push_back(&one);
   });

@@ -32,10 +32,11 @@ class SenderTurnsTest : public ::testing::TestWithParam<uint32_t> {
     scheduler_ = std::make_unique<Scheduler>(options, route_lookup_, permits_, 1);
     scheduler_->OnLeader(AtSecond(now_));
   }
-  void Queue(const std::string& sender, uint32_t count, const std::string& domain = "big.test") {
+  void Queue(const std::string& sender, uint32_t count, const std::string& domain = "big.test",
+             double due_in = 0) {
     for (uint32_t i = 0; i < count; ++i) {
       const MessageSpec spec{
-          .id = ++last_id_, .sender = "a@" + sender, .to = {"r@" + domain}, .at = now_};
+          .id = ++last_id_, .sender = "a@" + sender, .to = {"r@" + domain}, .at = now_ + due_in};
       sender_of_[testing::TestId(spec.id)] = sender;
       scheduler_->OnEvents(queue_.Enqueue(spec).events, AtSecond(now_));
     }
@@ -118,6 +119,16 @@ TEST_P(SenderTurnsTest, ANewLeaderFindsMailBehindAThrottledBacklogAndReadsThatOn
   Queue("second.test", 1);
   EXPECT_EQ(Run(20).size(), 1u);
   EXPECT_LT(queue_.tables().counts().rows_scanned, 1000u);
+}
+
+TEST_P(SenderTurnsTest, MailOfANodeWhoseClockIsAheadLeavesWhenItIsDue) {
+  Throttle("first.test");
+  Queue("first.test", 50);
+  EXPECT_TRUE(Run(0.5).empty());
+  Queue("second.test", 1, "big.test", /*due_in=*/0.2);
+  Queue("third.test", 1, "big.test", /*due_in=*/1.2);
+  EXPECT_EQ(Run(1), std::vector<std::string>{"second.test"});
+  EXPECT_EQ(Run(1), std::vector<std::string>{"third.test"});
 }
 
 TEST_P(SenderTurnsTest, AThrottledSenderDoesNotKeepTheRingFull) {
