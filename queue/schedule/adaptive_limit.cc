@@ -69,6 +69,11 @@ bool AdaptiveLimit::NoteRefused(uint64_t mailbox) {
   return was_refused;
 }
 
+uint32_t AdaptiveLimit::Window(uint32_t busy, absl::Duration now) {
+  if (2 * busy >= window_) window_used_at_ = now;
+  return window_;
+}
+
 void AdaptiveLimit::OnBegin(const Scope& mail, absl::Duration now) {
   for (Throttle& one : throttles_.all()) {
     if (one.scope.Covers(mail)) one.rate.OnBegin(now);
@@ -79,6 +84,7 @@ void AdaptiveLimit::OnDelivery(const Receiver& receiver, const ReceiverLease& le
                                const Load& load, absl::Duration now) {
   recent_ = DeliveryRate(now) * kRateWindowSeconds + 1;
   last_delivery_ = now;
+  window_ = 1 + (lease.began <= window_used_at_ ? window_ : load.busy);
   for (Throttle& one : throttles_.all()) {
     if (one.scope.Covers(lease.mail)) one.rate.OnDelivery(lease.began, now);
   }
@@ -115,6 +121,7 @@ void AdaptiveLimit::Slow(const Receiver& receiver, const ReceiverLease& lease,
   }
   if (!is_refusing() || throttles_.all().empty()) refusing_since_ = now;
   if (lease.began > last_refusal_) last_refusal_ = now;
+  window_ = 1;
   const double recent = std::max(DeliveryRate(now), 1.0);
   full_rate_ = throttles_.all().empty() ? recent : std::max(full_rate_, recent);
   const Throttle* const lowered = throttles_.OnRefusal(
@@ -137,6 +144,7 @@ void AdaptiveLimit::OnBlock(const Receiver& receiver, const ReceiverLease& lease
                             absl::Duration now) {
   if (receiver.is_configured) return;
   last_refusal_ = refusing_since_ = now;
+  window_ = 1;
   if (blocked_since_ <= load.any_delivery) {
     blocked_since_ = now;
     blocked_mailboxes_ = 0;

@@ -4,6 +4,7 @@
 //   - Connections start at five, and each delivery adds one. A refused connection lowers them to
 //     the number that work, and one more is tried after a minute.
 //   - A reply about rate throttles the narrowest scope that explains it (throttles.h).
+//   - Where a limit is known, unused connections have to be earned again: see Window().
 //   - deferral_classifier.h tells the two apart, and both from ordinary deferrals.
 //
 // Threads: as its owner; pure. Times are since boot.
@@ -50,8 +51,13 @@ class AdaptiveLimit {
 
   uint32_t connections() const { return connections_; }
   bool has_connection_limit() const { return refusal_signature_ != 0; }
-  // Mail was throttled or blocked, and none has been delivered since.
-  bool is_refusing() const { return last_refusal_ > last_delivery_; }
+  // Whether the receiver is known to limit any mail of this address.
+  bool is_limited() const {
+    return is_refusing() || has_connection_limit() || !throttles_.all().empty();
+  }
+  // The connections that recent deliveries justify at such a receiver; `busy` are in use. It is one
+  // after a refusal, grows with each delivery, and shrinks when less than half is used.
+  uint32_t Window(uint32_t busy, absl::Duration now);
   // When the block began that has closed this address; infinite if there is none.
   absl::Duration ClosedByBlockSince() const;
   absl::Duration last_delivery() const { return last_delivery_; }
@@ -64,6 +70,8 @@ class AdaptiveLimit {
   const DeferralClassifier& classifier() const { return classifier_; }
 
  private:
+  // Mail was throttled or blocked, and none has been delivered since.
+  bool is_refusing() const { return last_refusal_ > last_delivery_; }
   void OnDelivery(const Receiver& receiver, const ReceiverLease& lease, const Load& load,
                   absl::Duration now);
   // Returns whether it was refused before.
@@ -81,6 +89,8 @@ class AdaptiveLimit {
   uint64_t refusal_signature_ = 0;  // Of the reply that has lowered them; 0: none.
   uint32_t peer_connections_ = 0;   // The most since they last fell.
   absl::Duration grow_after_ = -absl::InfiniteDuration();
+  uint32_t window_ = 1;
+  absl::Duration window_used_at_ = -absl::InfiniteDuration();
 
   double recent_ = 0;  // Deliveries, each weighted by its age.
   absl::Duration last_delivery_ = -absl::InfiniteDuration();

@@ -165,12 +165,11 @@ uint32_t ReceiverLimits::RoomAt(Entry& entry, const std::string& name) {
   Source& source = SourceOf(entry, name);
   uint32_t connections = ConnectionsOf(entry, name, source);
   if (source.busy >= connections) source.full_at = now_;
-  // After a refusal, other mail and unused addresses find out with one attempt whether they work.
-  const auto is_refusing = [](const auto& one) { return one.second.limit->is_refusing(); };
-  const bool is_unused = source.limit->last_delivery() == -absl::InfiniteDuration();
-  if (source.limit->is_refusing() ||
-      (is_unused && std::ranges::any_of(entry.sources, is_refusing))) {
-    connections = std::min(connections, 1 + StalledAt(source));
+  // A known limit may also cover other mail and other addresses, so they start slowly.
+  const uint32_t window = source.limit->Window(source.busy, now_);
+  const auto is_limited = [](const auto& one) { return one.second.limit->is_limited(); };
+  if (std::ranges::any_of(entry.sources, is_limited)) {
+    connections = std::min(connections, window + StalledAt(source));
   }
   if (source.busy >= connections) return 0;
   Throttle* const all = source.limit->throttles().Find({});

@@ -58,11 +58,13 @@ class ReceiverLimitsTest : public ::testing::Test {
     return limits_.End(lease, {.deferral = deferral, .mailbox = ++mailboxes_});
   }
   // A first refusal may concern one mailbox, so this makes two.
-  void Refuse(const Scope& mail) {
+  void Refuse(const Scope& mail, uint64_t signature = kTooFast.signature) {
+    Deferral refusal = kTooFast;
+    refusal.signature = signature;
     mail_ = mail;
     const std::vector<ReceiverLease> leases = {Begin(0), Begin(1)};
     Wait(0.1);
-    for (const ReceiverLease& lease : leases) Defer(lease, kTooFast);
+    for (const ReceiverLease& lease : leases) Defer(lease, refusal);
   }
   struct Tally {
     int delivered = 0;
@@ -179,6 +181,25 @@ TEST_F(ReceiverLimitsTest, TwoRefusedSendersDoNotStopAThirdButThreeStopAFourth) 
   EXPECT_TRUE(MaySend({"d.test", "two.test"}));
   Refuse({"d.test", "two.test"});
   EXPECT_FALSE(MaySend({"e.test", "three.test"}));
+}
+
+TEST_F(ReceiverLimitsTest, DifferentRepliesAreNoEvidenceOfOneLimitUnlessTheyAreMany) {
+  for (uint64_t i = 1; i <= 10; ++i) {
+    EXPECT_TRUE(MaySend({"other.test", "one.test"})) << i;
+    Refuse({format("s{}.test", i), "one.test"}, /*signature=*/100 + i);
+  }
+  EXPECT_FALSE(MaySend({"other.test", "one.test"}));
+}
+
+TEST_F(ReceiverLimitsTest, OtherMailStartsSlowlyBesideAThrottledSenderAndReachesTheCeiling) {
+  DeliverRounds(5);
+  Offer(30, Bucket(1, 5));
+  mail_ = {"b.test", "one.test"};
+  const std::vector<ReceiverLease> first = Fill();
+  EXPECT_LE(first.size(), 3u);
+  for (const ReceiverLease& lease : first) Deliver(lease);
+  DeliverRounds(4);
+  EXPECT_EQ(Fill().size(), 20u);
 }
 
 TEST_F(ReceiverLimitsTest, ThreeRefusedDomainsSlowTheirSenderAlone) {

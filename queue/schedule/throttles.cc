@@ -10,6 +10,8 @@ namespace holdfast::queue {
 namespace {
 
 constexpr size_t kRefusedToWiden = 3;
+// With so many throttles, replies may differ only because they contain random words.
+constexpr size_t kThrottlesToIgnoreReplies = 10;
 
 int WidthOf(const Scope& scope) { return scope.is_all() ? 2 : scope.is_narrowest() ? 0 : 1; }
 
@@ -55,12 +57,13 @@ Throttle* Throttles::Binding(const Scope& mail, absl::Duration began) {
   return found == throttles_.end() ? nullptr : &*found;
 }
 
-Scope Throttles::WiderScope(const Scope& mail) const {
+Scope Throttles::WiderScope(const Scope& mail, uint64_t signature) const {
   std::set<std::string_view> senders;
   size_t of_sender = 0;
   size_t at_domain = 0;
   for (const Throttle& one : throttles_) {
     if (!one.scope.is_narrowest()) break;
+    if (one.signature != signature && throttles_.size() < kThrottlesToIgnoreReplies) continue;
     of_sender += one.scope.sender == mail.sender ? 1 : 0;
     if (Find({one.scope.sender, ""}) != nullptr) continue;  // That explains it.
     senders.insert(one.scope.sender);
@@ -104,7 +107,7 @@ const Throttle* Throttles::OnRefusal(const Refused& refused, absl::Duration now)
     wider = narrows ? Scope{mail.sender, ""} : binding->scope;
   }
   const Throttle* const narrowest = Charge(mail, refused, now);
-  if (!wider) wider = WiderScope(mail);
+  if (!wider) wider = WiderScope(mail, refused.deferral.signature);
   return *wider == mail ? narrowest : Charge(*wider, refused, now);
 }
 

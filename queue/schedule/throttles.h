@@ -4,8 +4,9 @@
 //
 //   - A refusal lowers the narrowest throttle that was holding this mail back.
 //   - If there is none, it starts a throttle for its sender domain and recipient domain.
-//   - Three of those are evidence of a wider scope: one sender domain, one recipient domain, or all
-//     mail. One that is too wide gets no further refusals, so its rate doubles until it ends.
+//   - Three of those with the same reply are evidence of a wider scope: one sender domain, one
+//     recipient domain, or all mail. One that is too wide gets no further refusals, so its rate
+//     doubles until it ends.
 //   - The throttle of all mail is lowered only by a change of the refused sender.
 //   - The narrowest throttles may stand for one limit. So they wait for each other's first probes,
 //     and share one probe while the receiver accepts nothing.
@@ -61,8 +62,8 @@ class Throttles {
   void DropObsolete(absl::Duration now);
 
  private:
-  // The scope that the narrowest throttles suggest for this mail; `mail` if none is wider.
-  Scope WiderScope(const Scope& mail) const;
+  // The scope that the narrowest throttles with this reply suggest; `mail` if none is wider.
+  Scope WiderScope(const Scope& mail, uint64_t signature) const;
   const Throttle* Charge(const Scope& scope, const Refused& refused, absl::Duration now);
 
   std::vector<Throttle> throttles_;
