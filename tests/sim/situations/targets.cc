@@ -32,9 +32,14 @@ FlowTarget TargetOf(const Situation& situation, const Flow& flow, const std::vec
   target.allowed = usual;
   for (const ReceiverLimit& limit : situation.limits) {
     // A sender within the target may meet a limit that begins after the best one has finished.
-    if (!limit.Covers(flow) || limit.until <= flow.start ||
-        limit.from > best.back() + usual - target.bound)
+    if (!limit.Covers(flow) || limit.from > best.back() + usual - target.bound) continue;
+    if (limit.until <= flow.start) {
+      // Other mail may have found a closure, and its end is not known at once.
+      if (limit.rate > 0 || limit.until + kRecoverySeconds <= flow.start) continue;
+      target.is_limited = true;
+      target.allowed = std::max(target.allowed, limit.until + kRecoverySeconds - flow.start);
       continue;
+    }
     target.is_limited = true;
     if (limit.kind == ReceiverLimit::Kind::kRate && ResemblesGreylisting(situation, limit)) {
       target.allowed =
