@@ -22,6 +22,12 @@ constexpr uint32_t kRoundsAsPathFailure = 3;
 // A message's own waits, in case the refusals are about it.
 constexpr absl::Duration kMessageWaits[] = {{}, absl::Seconds(3), absl::Seconds(30)};
 
+// Such a refusal cannot depend on the message.
+bool RefusesSession(const Deferral& deferral) {
+  return deferral.stage == Deferral::Stage::kGreeting ||
+         (deferral.stage == Deferral::Stage::kMail && deferral.names_connections());
+}
+
 }  // namespace
 
 AdaptiveLimit::AdaptiveLimit(const Receiver& receiver)
@@ -106,7 +112,7 @@ void AdaptiveLimit::Slow(const Receiver& receiver, const ReceiverLease& lease,
                          const ReceiverFeedback& feedback, const Load& load, absl::Duration now,
                          ThrottleVerdict* verdict) {
   const Deferral& deferral = *feedback.deferral;
-  const bool is_session = deferral.stage == Deferral::Stage::kGreeting;
+  const bool is_session = RefusesSession(deferral);
   const Scope& mail = is_session ? Scope() : lease.mail;
   const Throttle* const binding = throttles_.Binding(mail, lease.began);
   // Of several scopes that are refused together, one counts.
@@ -209,7 +215,7 @@ ThrottleVerdict AdaptiveLimit::OnEnd(const Receiver& receiver, const ReceiverLea
                                 state.rounds <= kRoundsAsPathFailure &&
                                 (!has_worked || state.is_closed());
   if (verdict.may_be_path_failure && !has_worked) return verdict;
-  if (deferral.stage == Deferral::Stage::kGreeting || verdict.kind == Throttling::kConnections) {
+  if (RefusesSession(deferral) || verdict.kind == Throttling::kConnections) {
     verdict.wait = absl::ZeroDuration();
   } else if (feedback.extra_attempts < std::size(kMessageWaits)) {
     verdict.wait = kMessageWaits[feedback.extra_attempts];

@@ -138,6 +138,18 @@ TEST_F(ReceiverLimitsTest, WordsAboutConnectionsLowerThemAtTheFinalDot) {
   EXPECT_EQ(throttle().rate, 0);
 }
 
+TEST_F(ReceiverLimitsTest, ANodeThatGetsNoConnectionOfAnAccountAsksForOneAndUsesNoRetryStep) {
+  receiver_.is_configured = true;
+  const Deferral too_many{.stage = Stage::kMail,
+                          .words = Words::kLimit,
+                          .limit = Deferral::Limit::kConnections,
+                          .signature = 4,
+                          .text = "too many connections"};
+  const ThrottleVerdict verdict = limits_.End(Begin(), {.deferral = too_many, .extra_attempts = 5});
+  EXPECT_EQ(verdict.wait, absl::ZeroDuration());
+  EXPECT_EQ(limits_.Usage(10).size(), 1u);
+}
+
 TEST_F(ReceiverLimitsTest, ARefusedGreetingAloneMayBeThisNodesFault) {
   const ThrottleVerdict verdict = Defer(Begin(), kBusyGreeting);
   EXPECT_TRUE(verdict.may_be_path_failure);
