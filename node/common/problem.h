@@ -38,6 +38,7 @@ struct Problem {
     kSessionsFull,
     kOutboundFault,
     kAddressFamilyFails,
+    kResolverDenies,
     kStoreDamage,
     kStoreFileLost,
     kOldStore,

@@ -38,6 +38,11 @@ struct ServerSet {
   bool rotate = false;
 };
 
+std::atomic<uint64_t>& TimesAllForgotten() {
+  static std::atomic<uint64_t> times = 0;
+  return times;
+}
+
 ServerOrder::Verdict VerdictOf(const UnboundServer::Question& question) {
   // A name that does not fit into a question cannot exist, whoever is asked.
   if (question.error == UB_SYNTAX) return ServerOrder::Verdict::kNothing;
@@ -108,6 +113,7 @@ struct UnboundResolver::Impl : std::enable_shared_from_this<UnboundResolver::Imp
   std::shared_ptr<const ServerSet> set;
   std::set<Lookup*> lookups;
   size_t turn = 0;  // Of `rotate`.
+  uint64_t all_forgotten_seen = TimesAllForgotten();
   bool closed = false;
 };
 
@@ -245,6 +251,8 @@ asio::awaitable<DnsAnswer<Record>> UnboundResolver::Impl::Ask(std::string name, 
   if (const absl::Status status = FollowServers(); !status.ok()) {
     Log(LogLevel::kWarn, "name_servers_refused", {{"reason", Message(status)}});
   }
+  if (const uint64_t times = TimesAllForgotten(); std::exchange(all_forgotten_seen, times) != times)
+    Use(used).IgnoreError();  // The present servers then stay.
   Lookup lookup(*this);
   while (!lookup.Go(name, type)) {
     lookup.wake.expires_after(absl::ToChronoNanoseconds(lookup.Pause()));
@@ -277,6 +285,8 @@ std::atomic<uint64_t>& TimesForgotten() {
 }
 
 }  // namespace
+
+void ForgetCachedAnswers() { ++TimesAllForgotten(); }
 
 void UnboundResolver::ForgetConfiguredHosts() { ++TimesForgotten(); }
 

@@ -77,4 +77,7 @@ class UnboundResolver final : public Resolver {
   absl::Duration renewed_ = -absl::InfiniteDuration();
 };
 
+// Empties the caches of all UnboundResolvers of the process, before their next lookups. Any thread.
+void ForgetCachedAnswers();
+
 }  // namespace holdfast::smtp

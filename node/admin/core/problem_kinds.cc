@@ -30,6 +30,10 @@ constexpr ProblemTraits kProblemKinds[] = {
      "Check routing and firewalls for that address family, or disable it with ip_families. Mail "
      "uses the other one until a "
      "connection succeeds."},
+    {Problem::kResolverDenies, "resolver_denies", ProblemTraits::kOwnNode, admin::TROUBLE,
+     ProblemTarget::NODE, "", "DNS denies even the domains that recently accepted mail",
+     "Check the node's name servers: `resolver` in the node file, or else /etc/resolv.conf. Mail "
+     "for denied domains waits, and is retried automatically."},
     {Problem::kStoreDamage, "store_damage", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "A scrub has found damage that is not repaired", ""},
     {Problem::kStoreFileLost, "store_file_lost", ProblemTraits::kOwnNode, admin::ATTENTION,

@@ -11,6 +11,7 @@
 #include "node/outbound/delivery/route_options.h"
 #include "node/outbound/delivery/sts_enforcement.h"
 #include "smtp/dns/mx_lookup.h"
+#include "smtp/dns/unbound_resolver.h"
 
 namespace holdfast::node {
 namespace {
@@ -110,9 +111,12 @@ bool Overcomes(const PathResult& probe, const PathResult& failure) {
 boost::asio::awaitable<PathResult> RunConnectProbe(ProbeTarget target, RouteProbeTask task) {
   const std::optional<smtp::Route> route = RouteOf(task.Route(), task.destination);
   if (!route) co_return PathResult{smtp::Phase::kRoute, /*permanent=*/true};
-  smtp::RoutePlan plan =
-      co_await smtp::PlanRoute(target.resolver, *route, std::move(target.plan), target.seed);
+  // That cache is small, and can be emptied without slowing other mail.
+  if (task.uncached) target.resolver.ForgetConfiguredHosts();
+  smtp::Resolver& dns = task.uncached ? target.resolver.ForConfiguredHosts() : target.resolver;
+  smtp::RoutePlan plan = co_await smtp::PlanRoute(dns, *route, std::move(target.plan), target.seed);
   if (plan.hops.empty()) co_return PathResult{smtp::Phase::kRoute, plan.failure->permanent};
+  if (task.clears_cache) smtp::ForgetCachedAnswers();
   PathResult furthest;
   if (!task.connect) co_return furthest;
   StsEnforcement their_policy(target.sts, task.policy->settings(), task.Route(), task.destination,

@@ -26,10 +26,12 @@ struct RouteProbeTask {
   std::string destination;            // A domain's routing key, or an address literal.
   std::optional<std::string> sender;  // Empty: the null sender; nullopt: any sender.
   std::shared_ptr<const PolicySnapshot> policy;
-  bool connect = true;       // If false, only DNS is queried.
-  bool envelope = false;     // RunConnectProbe() also sends MAIL, and RCPT for the postmaster.
-  bool of_fallback = false;  // The route has one, and it is tested even if it is not in use.
-  bool login = false;        // RunConnectProbe() also authenticates, if the route has a login.
+  bool connect = true;        // If false, only DNS is queried.
+  bool envelope = false;      // RunConnectProbe() also sends MAIL, and RCPT for the postmaster.
+  bool of_fallback = false;   // The route has one, and it is tested even if it is not in use.
+  bool login = false;         // RunConnectProbe() also authenticates, if the route has a login.
+  bool uncached = false;      // RunConnectProbe() asks the name servers themselves.
+  bool clears_cache = false;  // If it finds a host, this node forgets all cached answers.
 
   const RouteSettings& Route() const {
     if (of_fallback) return *policy->FirstRouteFor(destination, sender).fallback;

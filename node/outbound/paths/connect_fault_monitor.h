@@ -53,7 +53,8 @@ class ConnectFaultMonitor {
   // Call at every tick of the node.
   static constexpr absl::Duration kTickInterval = absl::Milliseconds(250);
   void Tick();
-  bool IsOff() const { return parts_.probe == nullptr || parts_.peers.alone(); }
+  bool CanProbe() const { return parts_.probe != nullptr; }
+  bool IsOff() const { return !CanProbe() || parts_.peers.alone(); }
   // `node` may be this one, which has no timeout. `done` is called on any thread.
   void Probe(NodeId node, RouteProbeTask task, absl::Duration timeout,
              std::function<void(absl::StatusOr<PathResult>)> done);

@@ -35,13 +35,24 @@ bool SharesFailure(const PathResult& probe, const PathResult& failure) {
 
 void FailureConfirmation::Await(const AttemptTask& task, const AttemptReport& report,
                                 std::function<void()> go) {
+  // An open intent must not wait, because a crash would leave the mail in doubt.
+  const bool may_wait = !report.intent_made && task.early_intent == nullptr;
+  const auto is_denial = [](const smtp::RecipientOutcome& one) {
+    return one.outcome == smtp::OutcomeClass::kPermanent && one.phase == smtp::Phase::kRoute;
+  };
+  if (std::ranges::any_of(report.outcomes, is_denial)) {
+    go = [this, &task, may_wait, go = std::move(go)] {
+      if (OfOtherNodes(task, {smtp::Phase::kRoute, /*permanent=*/true}, false)) return go();
+      if (may_wait) return resolver_.Await(task.destination, go);
+      resolver_.Await(task.destination, [] {});
+      go();
+    };
+  }
   for (const smtp::RecipientOutcome& one : report.outcomes) {
     if (one.outcome != smtp::OutcomeClass::kPermanent || probes_.IsOff()) continue;
     const std::optional<PathResult> failure = PathFailureOf(one, task);
     Round* const round = failure ? Begin(task, *failure) : nullptr;
-    // An open intent must not wait, because a crash would leave the mail in doubt.
-    if (round != nullptr && !report.intent_made && task.early_intent == nullptr)
-      return round->waiters.push_back(std::move(go));
+    if (round != nullptr && may_wait) return round->waiters.push_back(std::move(go));
   }
   go();
 }
@@ -112,6 +123,15 @@ void FailureConfirmation::OnAnswer(Round& round, NodeId node,
 std::optional<Unconfirmed> FailureConfirmation::Of(const AttemptTask& task,
                                                    const PathResult& failure,
                                                    bool is_known_domain) const {
+  const std::optional<Unconfirmed> doubt = OfOtherNodes(task, failure, is_known_domain);
+  if (doubt || failure.phase != smtp::Phase::kRoute || !resolver_.Doubts(task.destination))
+    return doubt;
+  return Unconfirmed{ResolverCheck::kResultLifetime * (1 << std::min(task.attempts_before, 5U))};
+}
+
+std::optional<Unconfirmed> FailureConfirmation::OfOtherNodes(const AttemptTask& task,
+                                                             const PathResult& failure,
+                                                             bool is_known_domain) const {
   if (probes_.IsOff() || env_.peers.peers().empty()) return std::nullopt;
   const auto found = rounds_.find(ConfirmationKey(task, failure));
   if (found == rounds_.end() || found->second.missing > 0 ||

@@ -1,7 +1,8 @@
 // node/outbound/paths/failure_confirmation.h
 // FailureConfirmation asks the other nodes before a permanent failure that may be this node's ends
 // mail (PathFailureOf). The attempt waits for their probes, so a mistyped domain still bounces with
-// its first attempt. One round of probes serves all mail for a next hop.
+// its first attempt. One round of probes serves all mail for a next hop. Nodes often share a
+// resolver, so a denial in DNS that stands after that must also pass a ResolverCheck.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything given outlives it. Stop the apply context before destroying it.
@@ -17,6 +18,7 @@
 #include <algorithm>
 #include "node/outbound/outcomes/attempt_facts.h"
 #include "node/outbound/paths/connect_fault_monitor.h"
+#include "node/outbound/paths/resolver_check.h"
 
 namespace holdfast::node {
 
@@ -32,11 +34,13 @@ class FailureConfirmation {
       : env_(env), probes_(probes) {}
 
   // For every attempt. Calls `go` once, inside the call unless the attempt has such a failure.
+  // `task` must live until then.
   void Await(const AttemptTask& task, const AttemptReport& report, std::function<void()> go);
   // nullopt: the failure stands. If the other nodes disagree, one of their resolvers may invent
   // addresses, so that refutes the failure only for a known domain.
   std::optional<Unconfirmed> Of(const AttemptTask& task, const PathResult& failure,
                                 bool is_known_domain) const;
+  ResolverCheck& resolver() { return resolver_; }
 
  private:
   // Times are Clock::SinceBoot().
@@ -57,12 +61,15 @@ class FailureConfirmation {
     }
   };
 
+  std::optional<Unconfirmed> OfOtherNodes(const AttemptTask& task, const PathResult& failure,
+                                          bool is_known_domain) const;
   // Returns the round that is running; null if the last one is recent enough, or at a limit.
   Round* Begin(const AttemptTask& task, const PathResult& failure);
   void OnAnswer(Round& round, NodeId node, const absl::StatusOr<PathResult>& answer);
 
   const NodeEnv env_;
   ConnectFaultMonitor& probes_;
+  ResolverCheck resolver_{env_, probes_};
   std::map<std::string, Round> rounds_;
   size_t running_ = 0;
 };

@@ -128,7 +128,11 @@ void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
   const queue::AttemptRecorded* recorded = nullptr;
   for (const queue::Event& event : events) {
     // The events of an attempt's recipients follow its own, and have the size of the message.
-    if (const auto* attempt = std::get_if<queue::AttemptRecorded>(&event)) recorded = attempt;
+    if (const auto* attempt = std::get_if<queue::AttemptRecorded>(&event)) {
+      recorded = attempt;
+      if (attempt->delivered > 0)
+        parts_.judge.confirmation().resolver().OnDelivered(attempt->destination);
+    }
     const auto* ended = std::get_if<queue::RecipientFinal>(&event);
     if (ended != nullptr && recorded != nullptr) {
       parts_.judge.OnRecorded(*std::exchange(recorded, nullptr), *ended);

@@ -203,6 +203,8 @@ void QueueGroups::AddDuties() {
   duties.AddTicked("pause_trials", apply, judge_->trials());
   duties.AddTicked("path_evidence", apply, judge_->evidence(), PathEvidence::kTickInterval);
   duties.AddTicked("unproven_mail", apply, judge_->unproven(), UnprovenMail::kTickInterval);
+  duties.AddTicked("resolver_check", apply, judge_->confirmation().resolver(),
+                   ResolverCheck::kTickInterval);
   duties.AddTicked("route_fallbacks", apply, *fallbacks_, RouteFallbacks::kTickInterval);
   PauseStore::AddCollector(parts_);
   if (outages_ != nullptr) duties.AddTicked("outages", apply, *outages_);

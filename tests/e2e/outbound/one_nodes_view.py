@@ -111,10 +111,12 @@ def the_mail_moves_and_the_node_is_named(stack, fault):
 def a_mistyped_domain_bounces_unless_it_has_just_accepted_mail(stack):
     world = World(stack, Fault({}))
     first, second, third = world.nodes
-    world.send(first, ["a@far.test"])
+    for zone in world.zones:
+        zone["near.test"] = MX_RECORD  # It shows that the resolvers work.
+    world.send(first, ["a@far.test", "a@near.test"])
     harness.wait_empty(world.nodes)
     for zone in world.zones:
-        zone.clear()
+        del zone["far.test"]
     world.send(second, ["b@far.test"])
     wait_until(lambda: world.senders.taken or "event=deferred" in second.log_text(), SECONDS, "an attempt")
     expect_equal(len(world.senders.taken), 0, "DSNs")
