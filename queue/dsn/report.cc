@@ -205,8 +205,11 @@ class Builder {
       case NoticeKind::kDelayed:
         return format(
             "Your message could not yet be delivered to {}. You do not need to send it again: "
-            "delivery will be retried until {}.",
-            who, DateText(RetriedUntil()));
+            "{}.",
+            who,
+            RetriedUntil() == absl::InfinitePast()
+                ? "delivery will be retried, and may still fail"
+                : format("delivery will be retried until {}", DateText(RetriedUntil())));
       case NoticeKind::kDelivered:
         return format("Your message was delivered to {}. You requested this notification.", who);
       case NoticeKind::kRelayed:

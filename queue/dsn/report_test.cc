@@ -147,6 +147,14 @@ TEST(ReportTest, ADelaySaysHowLongItIsTried) {
   EXPECT_EQ(report.bytes.find("Body line"), std::string::npos);
 }
 
+TEST(ReportTest, ADelayWithoutAKnownEndNamesNoDate) {
+  ReportFacts facts = FailedFacts();
+  facts.kind = NoticeKind::kDelayed;
+  const Report report = BuildReport(facts);
+  EXPECT_EQ(report.bytes.find("infinite"), std::string::npos) << report.bytes;
+  EXPECT_EQ(report.bytes.find("Will-Retry-Until"), std::string::npos);
+}
+
 TEST(ReportTest, ExpiryIsSaidAsSuch) {
   ReportFacts facts = FailedFacts();
   facts.now = facts.arrival + absl::Hours(120);
