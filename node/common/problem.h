@@ -80,6 +80,7 @@ struct Problem {
     kDestinationRefuses,
     kNextHopFails,
     kMoreDestinations,
+    kMailRefused,
     kPrimaryDown,
     kOperatorPause,
     kAutomaticPause,

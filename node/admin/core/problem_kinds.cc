@@ -168,6 +168,9 @@ constexpr ProblemTraits kProblemKinds[] = {
      ""},
     {Problem::kMoreDestinations, "more_destinations", ProblemTraits::kMail, admin::ATTENTION,
      ProblemTarget::QUEUE, "queue", "Further destinations have problems", ""},
+    {Problem::kMailRefused, "mail_refused", ProblemTraits::kMail, admin::ATTENTION,
+     ProblemTarget::QUEUE, "refused mail",
+     "Mail waits after a 5xx reply that no other problem quotes; one problem for each cause", ""},
     {Problem::kPrimaryDown, "primary_down", ProblemTraits::kMail, admin::ATTENTION,
      ProblemTarget::PRIMARY, "primaries",
      "The primary of hosted domains accepts no mail; critical if it is paused, or its mail is over "

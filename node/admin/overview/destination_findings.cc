@@ -389,6 +389,19 @@ void AddConcerns(const std::vector<Judged>& all, const Outages& outages, absl::T
       .set_subject(FormatCount(more, "more destination"));
 }
 
+// Other concerns may shorten the reply, or quote that for another recipient.
+bool IsQuoted(std::string_view reply, const admin::OverviewResponse& response) {
+  constexpr size_t kComparedBytes = 30;
+  size_t begin = reply.find_first_not_of("0123456789. ");
+  if (begin != reply.npos && reply[begin] == '<')
+    begin = reply.find_first_not_of(">: ", reply.find('>', begin));
+  const std::string_view words = begin == reply.npos ? reply : reply.substr(begin, kComparedBytes);
+  return std::ranges::any_of(response.concerns(), [words](const admin::Concern& one) {
+    return one.kind() != TraitsOf(Problem::kMailRefused).name &&
+           one.text().find(words) != std::string::npos;
+  });
+}
+
 void Fill(const Judged& one, absl::Time now, admin::DestinationLook* look) {
   const DestinationFacts& facts = *one.facts;
   look->set_destination(facts.name);
@@ -413,6 +426,20 @@ void Fill(const Judged& one, absl::Time now, admin::DestinationLook* look) {
 }
 
 }  // namespace
+
+void SummarizeRefusals(const std::vector<RefusalCause>& causes, admin::OverviewResponse* response) {
+  for (const auto& [oldest, recipients] : causes) {
+    if (IsQuoted(oldest.reply, *response)) continue;
+    const std::string text =
+        format("{} after a 5xx reply (cause: {}), the first for {}: {}", FormatQueued(recipients),
+               smtp::ToString(oldest.meaning.cause), oldest.destination, oldest.reply);
+    admin::Concern& concern = AddConcern(
+        {Problem::kMailRefused, "", text, {"queue why", {oldest.queue_id.ToString()}}}, response);
+    concern.set_advice(AdviceFor(oldest.meaning));
+    concern.set_rate_limited(oldest.meaning.cause == smtp::ReplyCause::kRate);
+    SetTimestamp(oldest.since, concern.mutable_since());
+  }
+}
 
 std::vector<size_t> WorstDestinations(const std::vector<DestinationFacts>& all, absl::Time now,
                                       size_t max) {

@@ -15,6 +15,7 @@
 
 #include "node/admin/core/deferral.h"
 #include "node/admin/overview/rolling_counts.h"
+#include "node/outbound/bounce/withheld_refusals.h"
 #include "proto/overview.pb.h"
 #include "smtp/protocol/reply_meaning.h"
 
@@ -47,6 +48,9 @@ struct DestinationFacts {
 void SummarizeDestinations(const std::vector<DestinationFacts>& all, absl::Time now,
                            size_t destinations_max, admin::OverviewResponse* response,
                            absl::Time complete_since = absl::InfinitePast());
+
+// Adds a concern for each cause, unless one of `response` quotes its reply already.
+void SummarizeRefusals(const std::vector<RefusalCause>& causes, admin::OverviewResponse* response);
 
 // Indexes in `all` of the destinations that would be listed first.
 std::vector<size_t> WorstDestinations(const std::vector<DestinationFacts>& all, absl::Time now,

@@ -34,6 +34,24 @@ admin::OverviewResponse Look(const std::vector<DestinationFacts>& all) {
   return response;
 }
 
+TEST(DestinationFindingsTest, ListsEachCauseOfWithheldRefusalsUnlessAConcernQuotesItsReply) {
+  const auto cause = [](std::string reply) {
+    const smtp::ReplyMeaning meaning = smtp::ClassifyReply(smtp::RecordedReply(reply));
+    return RefusalCause{{.destination = "b.test", .reply = reply, .meaning = meaning}, 2};
+  };
+  admin::OverviewResponse response =
+      Look({Waits("a.test", 1, absl::Minutes(1), {}, "554 5.7.1 <x@a.test>: Relay access denied")});
+  ASSERT_EQ(response.concerns_size(), 1);
+  SummarizeRefusals(
+      {cause("554 5.7.1 <y@b.test>: Relay access denied"), cause("550 5.7.1 DMARC has failed")},
+      &response);
+  ASSERT_EQ(response.concerns_size(), 2);
+  EXPECT_EQ(response.concerns(1).kind(), "mail_refused");
+  EXPECT_EQ(response.concerns(1).text(),
+            "2 recipients are queued after a 5xx reply (cause: sender_domain), the first for "
+            "b.test: 550 5.7.1 DMARC has failed");
+}
+
 TEST(DestinationFindingsTest, SaysWhatWaitsSinceWhenAndWhy) {
   const admin::OverviewResponse response =
       Look({Waits("fine.test", 3, absl::Minutes(1), {.delivered = 500}, ""),

@@ -22,6 +22,7 @@
 #include "node/admin/overview/standing_concerns.h"
 #include "node/common/cluster_health.h"
 #include "node/replication/groups/group_tables.h"
+#include "node/runtime/dispatch/refusal_reports.h"
 #include "proto/admin.pb.h"
 #include "queue/state/rows.h"
 #include "queue/state/subqueue_rows.h"
@@ -384,6 +385,7 @@ absl::StatusOr<admin::OverviewResponse> OverviewMaker::Make(const QueueByDestina
   }
   SummarizeHeldMail(status.queue(), &response);
   AddRecordConcerns(parts_.status.SharedProblems(), &response);
+  SummarizeRefusals(parts_.queues.refusals().ByCause(), &response);
   parts_.add_findings(&response);
 
   parts_.figures.Ask([&](const MailFigures& figures) {

@@ -22,6 +22,7 @@
 #include "node/runtime/dispatch/dot_notes.h"
 #include "node/runtime/dispatch/failure_stamp.h"
 #include "node/runtime/dispatch/keep_stamp.h"
+#include "node/runtime/dispatch/refusal_reports.h"
 #include "proto/command.pb.h"
 #include "queue/queue_view.h"
 #include "queue/state/rows.h"
@@ -125,6 +126,7 @@ void GroupDuties::OnLeaderChange(bool leads) {
 void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
   views_.OnEvents(events);
   if (parts_.outages != nullptr) parts_.outages->OnEvents(group_, events);
+  parts_.refusals->OnEvents(group_, events);
   const queue::AttemptRecorded* recorded = nullptr;
   for (const queue::Event& event : events) {
     // The events of an attempt's recipients follow its own, and have the size of the message.
@@ -159,6 +161,7 @@ void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
 
 void GroupDuties::OnSnapshot() {
   if (parts_.outages != nullptr) parts_.outages->OnSnapshot(group_);
+  parts_.refusals->OnSnapshot(group_);
 }
 
 bool GroupDuties::idle() const { return under_way_.empty() && recorder_->outcomes_waiting() == 0; }

@@ -65,6 +65,7 @@ namespace holdfast::node {
 class AttemptJudge;
 class OutageService;
 class ReceiverPermits;
+class RefusalReports;
 class SendCheck;
 class SourceAssignment;
 struct AttemptVerdict;
@@ -88,6 +89,7 @@ struct DutyParts : NodeEnv {
   SendCheck* send_check = nullptr;   // May be null.
   SourceAssignment* sources = nullptr;
   ReceiverPermits* receivers = nullptr;
+  RefusalReports* refusals = nullptr;
 };
 
 struct DutyOptions {

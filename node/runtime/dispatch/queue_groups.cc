@@ -13,6 +13,7 @@
 #include "node/outbound/suppression/pending_forwarder.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/runtime/dispatch/attempt_judge.h"
+#include "node/runtime/dispatch/refusal_reports.h"
 
 namespace holdfast::node {
 namespace {
@@ -68,6 +69,11 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
                           connect_faults_, *fallbacks_, outages_.get(), retry});
   if (parts.tables != nullptr)
     send_check_ = std::make_unique<SendCheck>(*parts.tables, parts.clock);
+  const auto notices = [this](GroupId group) {
+    return NoticeWriter(parts_, parts_.store, group, parts_.next_queue_id);
+  };
+  refusals_ = std::make_unique<RefusalReports>(
+      RefusalReports::Parts{parts_, shares_.next_hops(), notices, parts_.next_queue_id});
   MakeDuties(rng);
   AddDuties();
 }
@@ -131,11 +137,24 @@ void QueueGroups::MakeOutageService() {
 }
 
 void QueueGroups::MakeDuties(Random& rng) {
-  const DutyParts parts{
-      parts_,         parts_.host,     parts_.store,         parts_.metrics,    *runner_,
-      gate_,          suspects_gate_,  parts_.notes,         shares_.permits(), shares_.next_hops(),
-      logins_,        *judge_,         parts_.next_queue_id, outages_.get(),    send_check_.get(),
-      sources_.get(), receivers_.get()};
+  const DutyParts parts{parts_,
+                        parts_.host,
+                        parts_.store,
+                        parts_.metrics,
+                        *runner_,
+                        gate_,
+                        suspects_gate_,
+                        parts_.notes,
+                        shares_.permits(),
+                        shares_.next_hops(),
+                        logins_,
+                        *judge_,
+                        parts_.next_queue_id,
+                        outages_.get(),
+                        send_check_.get(),
+                        sources_.get(),
+                        receivers_.get(),
+                        refusals_.get()};
   DutyOptions options;
   options.hostname = options_.hostname;
   options.node = options_.self;

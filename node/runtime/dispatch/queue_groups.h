@@ -129,6 +129,7 @@ class QueueGroups final : public IntentRecorder {
   const AttemptGate& gate() const { return gate_; }
   // Thread-safe.
   const ProviderAuthGate& logins() const { return logins_; }
+  const RefusalReports& refusals() const { return *refusals_; }
   ConnectFaultMonitor& connect_faults() { return connect_faults_; }
   Pools& pools() { return *pools_; }
   // Thread-safe. Announces the pool addresses that this node holds, and its use of receivers.
@@ -174,6 +175,7 @@ class QueueGroups final : public IntentRecorder {
   std::unique_ptr<OutageService> outages_;
   std::unique_ptr<AttemptJudge> judge_;
   std::unique_ptr<SendCheck> send_check_;
+  std::unique_ptr<RefusalReports> refusals_;
   // Index i belongs to queue group i + 1.
   std::vector<std::unique_ptr<GroupDuties>> duties_;
   std::vector<std::unique_ptr<QueueMachine>> machines_;
