@@ -87,6 +87,7 @@ struct AttemptTask {
   uint32_t extra_attempts = 0;      // Those of them that used no retry step.
   std::string last_rule;            // The outcome rule that has deferred its first recipient.
   bool tests_first_hop = false;     // Although its route's fallback is in use.
+  bool replaces_from = false;       // The From field of this DSN gets the reverse path.
   std::set<std::string> providers;  // Those of its recipients; see command::Recipient.
   absl::Time accepted;
   std::string message_id;

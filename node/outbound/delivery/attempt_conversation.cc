@@ -576,6 +576,8 @@ boost::asio::awaitable<void> AttemptConversation::SendOnce() {
   if (tokens != nullptr && !tokens->feedback_id.empty()) {
     signing = co_await prefixed.AddFields(tokens, task_.get(), runner_.dkim_);
     leaving.SetCfblDomain(prefixed.cfbl_domain());
+  } else if (task_->replaces_from) {
+    signing = co_await prefixed.ReplaceFrom(task_->transaction.reverse_path);
   }
   if (signing.ok()) {
     signing = co_await leaving.Sign(*task_, std::string(content.converted()), runner_.clock_.Now());

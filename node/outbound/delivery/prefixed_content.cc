@@ -7,6 +7,7 @@
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/suppression/bulk_header.h"
 #include "node/security/dkim/dkim_keys.h"
+#include "smtp/mime/header_edits.h"
 
 namespace holdfast::node {
 
@@ -37,6 +38,22 @@ boost::asio::awaitable<absl::Status> PrefixedContent::AddFields(const RecipientT
   replaced_bytes_ = merged.replaced_bytes;
   if (!merged.text.empty()) fields_ = std::make_shared<const std::string>(std::move(merged.text));
   Rewind();
+  co_return absl::OkStatus();
+}
+
+boost::asio::awaitable<absl::Status> PrefixedContent::ReplaceFrom(std::string address) {
+  content_.Rewind();
+  const absl::StatusOr<std::shared_ptr<const std::string>> piece = co_await content_.Next();
+  Rewind();
+  if (!piece.ok() || *piece == nullptr) co_return piece.status();
+  const size_t end = (*piece)->find("\r\n\r\n");
+  if (end == std::string::npos) co_return absl::OkStatus();
+  smtp::HeaderEdits edits;
+  edits.from = std::move(address);
+  edits.sets_reply_to = false;
+  replaced_bytes_ = end + 2;
+  fields_ = std::make_shared<const std::string>(
+      smtp::EditHeader(std::string_view(**piece).substr(0, replaced_bytes_), edits));
   co_return absl::OkStatus();
 }
 

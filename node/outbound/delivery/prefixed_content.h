@@ -1,7 +1,7 @@
 // node/outbound/delivery/prefixed_content.h
 // PrefixedContent is a message with the header fields of bulk mail merged in
-// (node/outbound/suppression/bulk_header.h). The fields need no conversion, and must be
-// signed, so it stands between FittedContent and SignedContent.
+// (node/outbound/suppression/bulk_header.h), or a DSN with another From field. The fields need no
+// conversion, and must be signed, so it stands between FittedContent and SignedContent.
 //
 // Threads:  those of the conversation. Lifetime: `content` outlives it.
 // Errors:   only those of `content`.
@@ -26,6 +26,8 @@ class PrefixedContent final : public smtp::StoredBody {
   // null.
   boost::asio::awaitable<absl::Status> AddFields(const RecipientTokens* tokens,
                                                  const AttemptTask* mail, DkimKeys* keys);
+  // Instead of that, for a DSN of ours, whose header section is in its first piece.
+  boost::asio::awaitable<absl::Status> ReplaceFrom(std::string address);
   // So many bytes of fields stand in the place of the content's first replaced_bytes().
   size_t field_bytes() const { return fields_ == nullptr ? 0 : fields_->size(); }
   size_t replaced_bytes() const { return replaced_bytes_; }

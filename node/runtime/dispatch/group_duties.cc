@@ -107,6 +107,7 @@ void GroupDuties::OnLeaderChange(bool leads) {
   in_doubt_.OnLeaderChange();
   if (!leads) {
     unreadable_.Clear();
+    null_sender_ = {};
     for (const auto& [attempt_id, key] : std::exchange(quarantined_, {})) {
       EndGrant(key, attempt_id, queue::AttemptEnded::Kind::kGone, "");
     }
@@ -141,6 +142,8 @@ void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
     }
     const auto* released = std::get_if<queue::MessageReleased>(&event);
     if (released != nullptr) parts_.notes.Forget(released->message.queue_id);
+    if (const auto* gone = std::get_if<queue::MessageEnded>(&event))
+      null_sender_.OnMessageEnded(gone->queue_id);
     const auto* asked = std::get_if<queue::AttemptsAsked>(&event);
     // Not what this leader proposed itself: two units could drive each other round.
     if (asked != nullptr && asked->by_operator) {
@@ -542,8 +545,8 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
   } else {
     // An older build ends at fields that it does not know.
     if (state_version_ < std::max(2U, parts_.level.agreed())) state_version_ = StateVersion();
-    const AttemptVerdict verdict =
-        parts_.judge.Judge(*task, *view, state_version_, std::move(facts));
+    AttemptVerdict verdict = parts_.judge.Judge(*task, *view, state_version_, std::move(facts));
+    null_sender_.OnVerdict(*task, view->row.envelope(), &verdict);
     if (verdict.ends_backoff) under_way_.AskAgain(found.key, task->destination);
     if (outcomes_.MayReportDelay(*view, task->unit, verdict.report, *parts_.policy.Current())) {
       view = views_.ShowAll(GroupReader(*rows_), *id, parts_.clock.Now());

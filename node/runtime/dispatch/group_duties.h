@@ -48,6 +48,7 @@
 #include "node/runtime/dispatch/leader_lease.h"
 #include "node/runtime/dispatch/message_holds.h"
 #include "node/runtime/dispatch/noted_attempts.h"
+#include "node/runtime/dispatch/null_sender_retry.h"
 #include "node/runtime/dispatch/outcome_writer.h"
 #include "node/runtime/dispatch/recorder.h"
 #include "node/runtime/dispatch/retry_sweep.h"
@@ -261,6 +262,7 @@ class GroupDuties {
   // Attempts of this life, from grant to recorded outcome, by attempt id.
   AttemptsUnderWay under_way_;
   SplitUnits split_units_;
+  NullSenderRetry null_sender_;
   // Granted, and to be held instead of attempted, by attempt id.
   std::map<uint64_t, queue::UnitKey> quarantined_;
   // The attempt that was made alone, while its outcome is recorded. It is still in suspects_gate.

@@ -88,9 +88,31 @@ def the_sender_gets_one_delay_dsn(stack: contextlib.ExitStack, count: int, reply
     return f"listed after {shown:.1f} s, DSN after {told:.0f} s"
 
 
+def the_dsn_comes_from_the_postmaster(stack: contextlib.ExitStack, verb: str) -> str:
+    provider = stack.enter_context(scripted_smtp.Host("198.51.100.1", keywords=("8BITMIME",)))
+    refusal = "554 Transaction failed: Illegal address"
+    provider.answers[verb] = lambda session: None if POSTMASTER in session.last["MAIL"] else refusal
+    node, = start(stack, 1, f'next_hop: "{provider.hop}"')
+    began = time.monotonic()
+    send(node, "user@far.example")
+    expect_within(lambda: provider.taken, SECONDS, node.log_tail, 0.2)
+    told = time.monotonic() - began
+    wait_until(node.queue_empty, SECONDS, node.log_tail, 0.5)
+    expect_equal(provider.delivered(), [SENDER, SENDER], "recipients of the DSNs")
+    for dsn, action in zip(provider.taken, ("delayed", "failed")):
+        text = " ".join(dsn.content.decode().split())
+        for part in (f"From: Mail Delivery System <{POSTMASTER}>", f"Action: {action}", refusal):
+            expect(part in text, f"`{part}` is not in: {text}")
+    expect_equal(sum("<>" in line for line in provider.said("MAIL")), 2, "attempts with the null sender")
+    expect_equal(node.metric("holdfast_notices_lost_total"), 0, "lost DSNs")
+    return f"delay DSN after {told:.0f} s, bounce after {time.monotonic() - began:.0f} s"
+
+
 CASES: dict[str, tuple[Any, ...]] = {
     "a DMARC refusal on one node": (the_sender_gets_one_delay_dsn, 1, GMAIL, "destination_delays"),
     "a DMARC refusal on three nodes": (the_sender_gets_one_delay_dsn, 3, DMARC, "mail_refused"),
+    "a smarthost refuses the null sender at MAIL": (the_dsn_comes_from_the_postmaster, "MAIL"),
+    "a smarthost refuses the null sender after the content": (the_dsn_comes_from_the_postmaster, "DOT"),
 }
 
 
