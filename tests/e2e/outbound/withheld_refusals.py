@@ -27,6 +27,7 @@ SENDER, POSTMASTER = "app@corp.example", "ops@corp.example"
 DMARC = "550 5.7.1 Email rejected per DMARC policy for corp.example"
 # It may also concern SPF, which is a problem of the destination.
 GMAIL = "550 5.7.26 Unauthenticated email from corp.example is not accepted due to domain's DMARC policy"
+LISTED = "554 5.7.1 Service unavailable; client host blocked using zen.spamhaus.org"
 
 
 def start(stack: contextlib.ExitStack, count: int, route: str, node_extra: str = "") -> list[harness.Node]:
@@ -72,7 +73,7 @@ def the_sender_gets_one_delay_dsn(stack: contextlib.ExitStack, count: int, reply
     shown = time.monotonic() - began
     expect_equal([one["kind"] for one in concerns], [kind], "problems that quote the reply")
     details = nodes[0].cli(*shlex.split(concerns[0]["command"])[1:]).stdout
-    expect("DMARC" in details, details)
+    expect(reply.split()[-1] in details, details)
     expect_within(lambda: home.taken, began + SECONDS - time.monotonic(), "a delay DSN", 0.2)
     told = time.monotonic() - began
     text = " ".join(home.taken[0].content.decode().split())
@@ -111,6 +112,7 @@ def the_dsn_comes_from_the_postmaster(stack: contextlib.ExitStack, verb: str) ->
 CASES: dict[str, tuple[Any, ...]] = {
     "a DMARC refusal on one node": (the_sender_gets_one_delay_dsn, 1, GMAIL, "destination_delays"),
     "a DMARC refusal on three nodes": (the_sender_gets_one_delay_dsn, 3, DMARC, "mail_refused"),
+    "a block list on one node": (the_sender_gets_one_delay_dsn, 1, LISTED, "destination_delays"),
     "a smarthost refuses the null sender at MAIL": (the_dsn_comes_from_the_postmaster, "MAIL"),
     "a smarthost refuses the null sender after the content": (the_dsn_comes_from_the_postmaster, "DOT"),
 }
