@@ -21,9 +21,12 @@ void Line::Join(Destination& destination, Places& ring, bool at_front) {
   }
   destination.parked_for = sender == nullptr ? "" : *sender;
   // One whose mail is not read yet may belong to the largest sender.
-  const size_t ahead = at_front ? 0 : sender == nullptr ? places_.size() : (fewest + 1) * senders_.size();
-  const auto place = ahead >= places_.size() ? places_.end()
-                                             : std::next(places_.begin(), static_cast<ptrdiff_t>(ahead));
+  const size_t ahead = at_front            ? 0
+                       : sender == nullptr ? places_.size()
+                                           : (fewest + 1) * senders_.size();
+  const auto place = ahead >= places_.size()
+                         ? places_.end()
+                         : std::next(places_.begin(), static_cast<ptrdiff_t>(ahead));
   places_.splice(place, ring, destination.place);
   ++senders_[destination.parked_for];
 }

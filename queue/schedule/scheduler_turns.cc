@@ -257,8 +257,8 @@ void Scheduler::Core::GrantInTurn(absl::Time now, const TablesReader& reader,
   // Ends when a whole round grants nothing.
   ++round_;
   stream_is_short_ = false;
-  // Destinations with several lanes wait for their scopes in the ring, so that goes first in half of
-  // the rounds. Rounds may come in any rhythm, so their number is scrambled.
+  // Destinations with several lanes wait for their scopes in the ring, so that goes first in half
+  // of the rounds. Rounds may come in any rhythm, so their number is scrambled.
   const bool ring_first = (round_ * 0x9E3779B97F4A7C15ULL >> 63) != 0;
   GrantToParked(/*scopes=*/false, now, reader, grants);
   if (!ring_first) GrantToParked(/*scopes=*/true, now, reader, grants);

@@ -17,9 +17,13 @@ constexpr GroupId kWaitGroup{3};
 
 // one.test is in backoff until second 60.
 MessageWaits OneInBackoff() {
+  TestQueue queue;
+  queue.Enqueue({});
+  const auto view = queue::ShowMessage(queue.tables(), TestId(1), AtSecond(10));
   MessageWaits known;
   known.messages.insert(TestId(1));
-  known.waits["one.test"] = {"waits for one.test until then", "one.test", AtSecond(60)};
+  known.waits[WaitName(view.value(), "one.test", /*by_mailer=*/false)] = {
+      "waits for one.test until then", "one.test", AtSecond(60)};
   return known;
 }
 
@@ -86,7 +90,7 @@ TEST(WaitViewsTest, NothingIsSaidOfMessagesThatOthersAttempt) {
 
 TEST(WaitViewsTest, ADestinationsRowHasReasonAndTime) {
   admin::QueueSummaryRow row;
-  TellWait(OneInBackoff().waits["one.test"], &row);
+  TellWait(OneInBackoff().waits.begin()->second, &row);
   EXPECT_EQ(row.waits_for(), "one.test");
   EXPECT_EQ(SecondOf(row.waits_until()), 60);
   admin::DestinationUse usage;
