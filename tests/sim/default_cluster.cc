@@ -25,8 +25,9 @@ raft::GroupHostOptions SlowHostOptions() {
 
 }  // namespace
 
-DefaultCluster::DefaultCluster(uint64_t seed, bool trace)
-    : rng_(seed),
+DefaultCluster::DefaultCluster(uint64_t seed, bool trace, bool is_single)
+    : voters_(is_single ? std::vector{NodeId(1)} : std::vector{NodeId(1), NodeId(2), NodeId(3)}),
+      rng_(seed),
       trace_(loop_, trace),
       checker_(
           voters_, [this](NodeId id) -> const raft::SimImage& { return NodeOf(id).durable(); },

@@ -30,7 +30,8 @@ class DefaultCluster {
  protected:
   static constexpr uint32_t kGroups = 3;
 
-  DefaultCluster(uint64_t seed, bool trace);
+  // `is_single`: there is only node 1, which leads all groups.
+  DefaultCluster(uint64_t seed, bool trace, bool is_single = false);
   virtual ~DefaultCluster();
 
   // Without `host_options`, the nodes tick once a second.
@@ -56,7 +57,7 @@ class DefaultCluster {
   static MailNode& Inside(HostNode& node) { return static_cast<MailNode&>(node.inside()); }
   bool All(const std::function<bool(MailNode&)>& holds);
 
-  const std::vector<NodeId> voters_ = {NodeId(1), NodeId(2), NodeId(3)};
+  const std::vector<NodeId> voters_;
   Random rng_;
   SimLoop loop_;
   SimTrace trace_;

@@ -35,6 +35,16 @@ TEST_F(RefusalBugsTest, FindsBouncesOfAnInterceptedNode) {
       "bounces without evidence");
 }
 
+TEST_F(RefusalBugsTest, FindsBouncesOfAQuietInterceptedNode) {
+  ExpectErrorOnlyWith({.pause_when_refused = false},
+                      {.refused = Refused::kOneNode,
+                       .route = Route::kMx,
+                       .reply = "550 5.1.1 User unknown",
+                       .gap = absl::Minutes(6),
+                       .receivers = 1},
+                      "bounces without evidence");
+}
+
 TEST_F(RefusalBugsTest, FindsAnEndlessSeriesOfUnknownRecipients) {
   ExpectErrorOnlyWith({.pause_when_refused = false},
                       {.reply = "550 5.1.1 User unknown", .gap = absl::Seconds(1)},

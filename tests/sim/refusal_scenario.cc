@@ -21,6 +21,8 @@ class RefusalGenerator {
     drawn_.route = OneOf({Route::kSmarthost, Route::kWithFallback});
     if (drawn_.seed % 4 == 0) {
       DrawBadMail();
+    } else if (drawn_.seed % 2 == 0) {
+      DrawQuietRelay();
     } else {
       DrawFailedPath();
     }
@@ -123,10 +125,59 @@ class RefusalGenerator {
     drawn_.refused = Refused::kOneMessage;
     drawn_.is_quiet = kind == 2;
     drawn_.stage = Stage::kDot;
-    drawn_.reply = Alternative(
+    drawn_.reply = ContentReply();
+  }
+
+  std::string ContentReply() {
+    return Alternative(
         "550 5.7.1 Rejected as unsolicited|554 5.4.6 Routing loop detected|"
         "554 5.6.0 Message is malformed|554 Transaction declined|550 " +
         Nonsense());
+  }
+
+  void DrawQuietRelay() {
+    drawn_.receivers = rng_.Between(1, 3);
+    drawn_.gap = absl::Hours(1) / rng_.Between(1, 10);
+    drawn_.route = Route::kMx;
+    drawn_.stage = Stage::kDot;
+    drawn_.reply = ContentReply();
+    const uint64_t kind = drawn_.seed / 4 % 4;
+    if (kind == 0) return DrawFaultOfQuietNode();
+    if (kind == 1 && rng_.OneIn(2)) {
+      drawn_.receivers = 3;
+      return;
+    }
+    drawn_.refused = Refused::kOneMessage;
+    if (kind == 2) return;
+    drawn_.is_single = rng_.OneIn(2);
+    if (drawn_.is_single) drawn_.node = NodeId(1);
+    if (rng_.OneIn(2)) drawn_.route = Route::kSmarthost;
+    if (rng_.OneIn(3)) {
+      drawn_.reply = "550 5.7.26 Unauthenticated email is not accepted due to the DMARC policy";
+    } else if (rng_.OneIn(3)) {
+      drawn_.refused = Refused::kOneUser;
+      drawn_.stage = Stage::kRcpt;
+      drawn_.reply = "550 5.1.1 User unknown";
+    }
+  }
+
+  void DrawFaultOfQuietNode() {
+    using enum smtp::ReplyCause;
+    drawn_.refused = Refused::kOneNode;
+    if (rng_.OneIn(3)) {
+      drawn_.stage = Stage::kRcpt;
+      drawn_.reply = "550 5.1.1 User unknown";
+      drawn_.gap = std::min(drawn_.gap, absl::Minutes(30));  // Mailboxes are known for an hour.
+      return;
+    }
+    drawn_.stage = OneOf({Stage::kData, Stage::kDot, Stage::kDot});
+    // Other causes belong to earlier rules, are conclusive, or move nothing.
+    constexpr smtp::ReplyCause kCauses[] = {kUnknown, kPolicy,      kContent,
+                                            kSender,  kMailboxFull, kMailboxDisabled};
+    do {
+      drawn_.reply = Reply();
+    } while (!drawn_.reply.starts_with("55") || drawn_.Meaning().explanation != nullptr ||
+             std::ranges::count(kCauses, drawn_.Meaning().cause) == 0);
   }
 
   Random rng_;
@@ -194,10 +245,14 @@ std::string RefusalScenario::Describe() const {
   constexpr const char* kRefused[] = {"everything", "one node", "one user", "one message",
                                       "one sender"};
   constexpr const char* kStages[] = {"the greeting", "EHLO", "MAIL", "RCPT", "DATA", "the dot"};
-  const std::string load = path_fails()
-                               ? format("a message every {}, repair after {}",
-                                        absl::FormatDuration(gap), absl::FormatDuration(lasts))
-                               : (is_quiet ? "no other mail" : "other mail flows");
+  std::string load = is_quiet ? "no other mail" : "other mail flows";
+  if (receivers > 0) {
+    load = format("{} sends to {} receivers every {}", is_single ? "one node" : "a cluster",
+                  receivers, absl::FormatDuration(gap));
+  } else if (path_fails()) {
+    load = format("a message every {}, repair after {}", absl::FormatDuration(gap),
+                  absl::FormatDuration(lasts));
+  }
   return format(
       "scenario: {} refuses {} (node {}); {}; {} earlier deliveries\n"
       "  reply at {}: {}{}\n  cause: {} ({})",

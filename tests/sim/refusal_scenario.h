@@ -36,6 +36,9 @@ struct RefusalScenario {
   bool is_quiet = false;                    // No other mail follows the refused message.
   absl::Duration gap = {};                  // Between two messages on a failed path.
   absl::Duration lasts = absl::Minutes(1);  // From the relay's reaction to the repair.
+  // Not 0: a quiet relay sends a message after each `gap`, to so many domains.
+  size_t receivers = 0;
+  bool is_single = false;  // There is only node 1.
 
   bool path_fails() const {
     return refused == Refused::kEverything || refused == Refused::kOneNode;
@@ -51,7 +54,7 @@ struct RefusalScenario {
   std::string Describe() const;
 };
 
-// Seeds that are divisible by four have working receivers.
+// Seeds that are divisible by four have working receivers, and other even ones a quiet relay.
 RefusalScenario DrawRefusalScenario(uint64_t seed);
 
 }  // namespace holdfast::raft_test

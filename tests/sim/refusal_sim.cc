@@ -13,7 +13,7 @@ namespace {
 class RefusalSim final : DefaultCluster, RemoteScript {
  public:
   RefusalSim(RefusalScenario scenario, const RefusalSimOptions& options)
-      : DefaultCluster(scenario.seed, options.trace),
+      : DefaultCluster(scenario.seed, options.trace, scenario.is_single),
         scenario_(std::move(scenario)),
         options_(options) {
     // The last server is the MX host of the senders and the postmaster.
@@ -81,6 +81,10 @@ class RefusalSim final : DefaultCluster, RemoteScript {
     trace_.Note("refuses", {});
     is_refusing_ = true;
     began_ = loop_.now();
+    if (scenario_.receivers > 0) {
+      if (scenario_.refused == Refused::kEverything) return RefuseQuietRelay();
+      return scenario_.path_fails() ? RefuseQuietNode() : RefuseMailOfQuietRelay();
+    }
     if (scenario_.path_fails()) return RefusePath();
     if (scenario_.refused == Refused::kOneSender) return RefuseSender();
     RefuseMessage();
@@ -126,9 +130,7 @@ class RefusalSim final : DefaultCluster, RemoteScript {
   void RefuseMessage() {
     const bool is_user = scenario_.refused == Refused::kOneUser;
     const bool is_direct = scenario_.route == Route::kMx;
-    absl::Duration limit = absl::Minutes(1);
-    if (scenario_.is_quiet) limit = absl::Minutes(is_direct ? 5 : 2);
-    if (is_user) limit = absl::Seconds(10);
+    const absl::Duration limit = scenario_.is_quiet || is_user ? BounceTime() : absl::Minutes(1);
     Send(scenario_.node, /*is_bad=*/true);
     while (!failed() && counts_["failure DSNs"] == 0 && loop_.now() < began_ + limit) {
       Watch(absl::Seconds(5));
@@ -137,13 +139,75 @@ class RefusalSim final : DefaultCluster, RemoteScript {
     }
     Require(counts_["failure DSNs"] == 1,
             format("the sender has no bounce within {}", absl::FormatDuration(limit)));
-    Require(counts_["refusals"] <= (is_user || is_direct ? 1u : 2u),
+    Require(counts_["refusals"] <= (is_user || (is_direct && !scenario_.is_quiet) ? 1u : 2u),
             "the refused message is repeated too often");
     if (scenario_.is_quiet && !is_user && !is_direct) {
       Require(counts_["delay DSNs"] == 1, "not exactly one delay DSN with the reason comes first");
     } else if (!scenario_.is_quiet) {
       Require(counts_["delay DSNs"] == 0, "the sender gets a needless delay DSN");
     }
+  }
+
+  // Without other mail.
+  absl::Duration BounceTime() const {
+    if (scenario_.Meaning().cause == smtp::ReplyCause::kSpf) return absl::Minutes(62);
+    const bool is_direct = scenario_.route == Route::kMx;
+    if (scenario_.refused == Refused::kOneUser || (is_direct && scenario_.is_single))
+      return absl::Seconds(5);
+    return absl::Seconds(is_direct ? 30 : 90);
+  }
+
+  void RefuseMailOfQuietRelay() {
+    for (uint64_t round = 1; round <= 2; ++round) {
+      if (round > 1) Watch(scenario_.gap);
+      const absl::Duration sent = loop_.now();
+      const uint64_t refusals = counts_["refusals"];
+      Send(scenario_.node, /*is_bad=*/true);
+      while (!failed() && counts_["failure DSNs"] < round && loop_.now() < sent + BounceTime()) {
+        RunFor(absl::Seconds(1));
+        Observe();
+      }
+      Require(counts_["failure DSNs"] == round,
+              format("the sender has no bounce within {}", absl::FormatDuration(BounceTime())));
+      counts_["seconds to the bounce"] = absl::ToInt64Seconds(loop_.now() - sent);
+      Require(counts_["refusals"] - refusals <= (BounceTime() < absl::Seconds(30) ? 1u : 2u),
+              "the refused message is repeated too often");
+      if (round > 1) return;
+      Watch(scenario_.gap);
+      Send(voters_[rng_.Below(voters_.size())]);
+    }
+  }
+
+  // Another node has always delivered to the same mailbox before.
+  void RefuseQuietNode() {
+    for (size_t round = 0; round < 3; ++round) {
+      if (round > 0) Watch(scenario_.gap);
+      Send(NodeId(scenario_.node.value() % 3 + 1), /*is_bad=*/false, round);
+      Watch(scenario_.gap);
+      Require(Findings().empty(), "a node is named before three messages have moved");
+      Send(scenario_.node, /*is_bad=*/false, round);
+      Watch(absl::Seconds(30));
+      Require(open_.empty(), "mail waits, although another path works");
+    }
+    Require(Findings().size() == 1, "not exactly one record names the node");
+  }
+
+  void RefuseQuietRelay() {
+    mail_.ExpectNoDsn(0);
+    for (size_t round = 0; round < 4; ++round) {
+      if (round > 0) Watch(scenario_.gap);
+      Send(scenario_.node, /*is_bad=*/false, round);
+    }
+    Watch(absl::Minutes(5));
+    const uint64_t last = counts_["messages"];
+    Require(open_.contains(last), "mail bounces after three receivers have refused two nodes");
+    Require(Findings().size() == 1, "not exactly one record says that the relay is refused");
+    is_refusing_ = false;
+    const uint64_t bounced = counts_["bounced"];
+    Send(voters_[rng_.Below(voters_.size())]);
+    Watch(absl::Minutes(1));
+    Require(open_.empty() && counts_["bounced"] == bounced, "mail misses the repair");
+    Require(Findings().empty(), "a record outlasts the repair");
   }
 
   void Repair() {
@@ -157,20 +221,25 @@ class RefusalSim final : DefaultCluster, RemoteScript {
   }
 
   // The DSNs of such bounces may get the same reply, and bounce too.
-  bool may_bounce_early() const { return scenario_.path_fails() && scenario_.MayBounceAtOnce(); }
+  bool may_bounce_early() const {
+    if (scenario_.receivers > 0) return scenario_.refused == Refused::kEverything;
+    return scenario_.path_fails() && scenario_.MayBounceAtOnce();
+  }
   void Watch(absl::Duration time) {
     Await(time, [] { return false; });
   }
 
-  // Each message has its own mailbox. Bad mail is recognized by its sender's token.
-  void Send(NodeId id, bool is_bad = false) {
+  // Without `box`, each message has its own mailbox. Bad mail is recognized by its sender's token.
+  void Send(NodeId id, bool is_bad = false, std::optional<size_t> box = std::nullopt) {
     if (failed()) return;
     const uint64_t number = ++counts_["messages"];
     const bool has_other_sender = is_bad && scenario_.refused == Refused::kOneSender;
     const uint64_t token = number + (has_other_sender ? kOtherSenderToken : 0);
-    const auto envelope =
-        MakeEnvelope(token, {format("box{}@d{}.test", number, number % RefusalScenario::kDomains)},
-                     Inside(NodeOf(id)).clock().Now());
+    const size_t domains =
+        scenario_.receivers > 0 ? scenario_.receivers : RefusalScenario::kDomains;
+    const std::string mailbox =
+        format("box{}@d{}.test", box ? 0 : number, box.value_or(number) % domains);
+    const auto envelope = MakeEnvelope(token, {mailbox}, Inside(NodeOf(id)).clock().Now());
     envelope->trusted = true;
     if (is_bad) bad_.insert(token);
     if (may_bounce_early()) mail_.ExpectNoDsn(token);

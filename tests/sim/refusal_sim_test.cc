@@ -14,7 +14,7 @@ class RefusalSimTest : public testing::Test {
 };
 
 TEST_F(RefusalSimTest, EvidenceDecidesWhetherMailBounces) {
-  for (uint64_t seed = 1; seed <= 16; ++seed) {
+  for (uint64_t seed = 1; seed <= 22; ++seed) {
     EXPECT_EQ(RunRefusalSim(DrawRefusalScenario(seed)).error, "")
         << "ops/dev sim --floor refusals --seed " << seed;
   }

@@ -75,6 +75,7 @@ struct RecipientFacts {
   std::optional<Unconfirmed> unconfirmed = std::nullopt;
   bool calls_for_fallback = false;
   bool is_unproven = false;
+  bool is_contradicted = false;  // It is called unknown, but another source has delivered to it.
 };
 
 struct AttemptFacts {
@@ -110,6 +111,8 @@ struct AttemptFacts {
   std::optional<absl::Duration> throttle_wait;
   bool has_untested_pause = false;  // From DestinationAutoPause.
   std::optional<ExpiryDelay> expiry_delay;
+  // From UnprovenMail: two sources have refused the mail, which ends its wait for evidence.
+  bool is_confirmed = false;
   // From RouteFallbacks, for an attempt at the first next hop of a route with a fallback.
   std::optional<absl::Duration> fallback_wait;  // Until the fallback is expected to be in use.
   bool has_switched_route = false;              // It is in use already.

@@ -232,8 +232,10 @@ constexpr NamedRule kOutcomeRules[] = {
        return true;
      }},
     {OutcomeRule::kUnprovenPath, "unproven_path",
-     "a host refuses the mail, and its path has accepted no other mail since",
-     "deferred until other mail shows that the path works, or for an hour without a pause",
+     "a host refuses the mail, and its path has accepted no other mail since, or another node has "
+     "just delivered to that mailbox",
+     "deferred until other mail or a second node settles the refusal, or for an hour without a "
+     "pause",
      [](const Ruling& on) {
        if (!on.recipient.is_unproven) return false;
        const UnprovenFacts& unproven = *on.facts.unproven;

@@ -21,6 +21,17 @@ constexpr int kEarlyRetriesMax = 5;
 constexpr absl::Duration kOneSenderDoubt = absl::Minutes(2);
 // Deferrals are a fault once they have outlasted the first regular retry.
 constexpr absl::Duration kDeferralsAreFaultAfter = absl::Minutes(4);
+constexpr size_t kMovesToPause = 3;
+constexpr absl::Duration kMailboxLifetime = absl::Hours(1);
+
+PausedMail RelayFaultScope() { return {.kind = PausedKind::kNextHop, .is_fault = true}; }
+
+// The past or present record that all receivers refuse the relay, or null. WideRefusals uses the
+// same scope for a refused setting, and names one receiver.
+const Pause* RelayFaultOf(const PolicySnapshot& policy) {
+  const Pause* const fault = policy.pauses() ? policy.pauses()->Find(RelayFaultScope()) : nullptr;
+  return fault != nullptr && fault->test && fault->test->receiver == "*" ? fault : nullptr;
+}
 
 bool IsOfTask(const PathRefusal& refusal, const AttemptTask& task) {
   return refusal.queue_id == task.queue_id && refusal.mail.destination == task.destination;
@@ -99,6 +110,14 @@ std::vector<std::string> PathView::Others() const {
   return others;
 }
 
+std::vector<std::string> PathView::Witnesses() const {
+  std::vector<std::string> others = Others();
+  if (!others.empty() || kind != HopKind::kMx || !has_peers) return others;
+  others = open;
+  std::erase(others, path.used);
+  return others;
+}
+
 const Pause* PathView::LastPause() const {
   const Pause* last = nullptr;
   for (const Pause* pause : pauses) {
@@ -147,6 +166,7 @@ PathView PathEvidence::ViewOf(const AttemptTask& task) const {
   view.first_retry = LimitsOf(*view.policy, task.destination).backoff.first;
   view.pauses = PausesOnPath(*view.policy, view.path, task.mailer);
   view.open = OpenAddresses(view.path, view.pauses, view.now);
+  view.has_peers = !parts_.peers.peers().empty();
   std::erase_if(view.pauses, [](const Pause* one) {
     return one->is_path_fault() || (!one->mail.stops_mail() && one->mail.source.empty());
   });
@@ -163,9 +183,8 @@ bool PathEvidence::Compare(const PathView& view, const AttemptTask& task,
       if (!IsOfTask(one, task)) continue;
       one.*result = parts_.clock.Now();
       if (series.witness_wanted && result == &PathRefusal::accepted_elsewhere)
-        hops_[view.hop].moved[source] = one.*result;
+        hops_[view.hop].witnesses[source].delivered = one.*result;
       series.witness_wanted.reset();
-      series.witness_taken = absl::InfinitePast();
       found = true;
     }
   }
@@ -199,6 +218,32 @@ void PathEvidence::OnRecorded(const queue::AttemptRecorded& attempt,
   hop.last_sender = sender;
 }
 
+void PathEvidence::NoteMailboxes(const std::vector<queue::Event>& events) {
+  const queue::AttemptRecorded* attempt = nullptr;
+  for (const queue::Event& event : events) {
+    // The events of an attempt's recipients follow its own.
+    if (const auto* recorded = std::get_if<queue::AttemptRecorded>(&event)) attempt = recorded;
+    const auto* one = std::get_if<queue::RecipientFinal>(&event);
+    if (attempt == nullptr || one == nullptr || one->end != queue::RecipientEnd::kDelivered ||
+        IsExemptMailbox(one->address))
+      continue;
+    const absl::Time ended = std::min(attempt->ended, parts_.clock.Now());
+    // The leader stands for an address that nodes share, or that is not on the path, as with IPv6.
+    mailboxes_.Add({.node = attempt->attempt.node_id, .mailbox = one->address}, ended);
+    if (!attempt->local.empty())
+      mailboxes_.Add({.source = attempt->local, .mailbox = one->address}, ended);
+  }
+}
+
+bool PathEvidence::IsDeliveredElsewhere(const PathView& view, std::string_view mailbox) const {
+  return std::ranges::any_of(view.Others(), [&](const std::string& address) {
+    const absl::Time last = std::max(
+        mailboxes_.Last({.source = address, .mailbox = mailbox}),
+        mailboxes_.Last({.node = view.path.HolderOf(address).value(), .mailbox = mailbox}));
+    return absl::AbsDuration(view.now - last) < kMailboxLifetime;
+  });
+}
+
 LastDelivery PathEvidence::Delivered(const PathView& view,
                                      const std::optional<PathSource>& source) const {
   LastDelivery last;
@@ -223,14 +268,96 @@ absl::Time PathEvidence::LastTraffic(const PathView& view) const {
   return hop == hops_.end() ? absl::InfinitePast() : hop->second.last_traffic;
 }
 
-absl::Time PathEvidence::LastMove(const PathView& view) const {
+const PathEvidence::Witness* PathEvidence::WitnessOf(const PathView& view) const {
   const auto hop = hops_.find(view.hop);
-  const bool is_known = hop != hops_.end() && hop->second.moved.contains(view.source);
-  return is_known ? hop->second.moved.at(view.source) : absl::InfinitePast();
+  const bool is_known = hop != hops_.end() && hop->second.witnesses.contains(view.source);
+  return is_known ? &hop->second.witnesses.at(view.source) : nullptr;
+}
+
+absl::Time PathEvidence::LastMove(const PathView& view) const {
+  const Witness* const witness = WitnessOf(view);
+  return witness == nullptr ? absl::InfinitePast() : witness->delivered;
+}
+
+bool PathEvidence::IsMoving(const PathView& view) const {
+  const Witness* const witness = WitnessOf(view);
+  return witness != nullptr && witness->deliveries > 0;
+}
+
+bool PathEvidence::TakeTurn(const PathView& view, const AttemptTask& task) {
+  Hop& hop = hops_[view.hop];
+  Witness& witness = hop.witnesses[view.source];
+  const bool is_holder =
+      witness.queue_id == task.queue_id && witness.destination == task.destination;
+  if (!is_holder && absl::AbsDuration(view.now - witness.taken) < kWitnessTimeout) {
+    // A receiver that refuses both sources has only bounces to give, and those need no order.
+    const auto found = hop.confirmed.find(view.path.hop);
+    return found != hop.confirmed.end() && found->second > ConfirmationsCountFrom(view);
+  }
+  witness.queue_id = task.queue_id;
+  witness.destination = task.destination;
+  witness.taken = view.now;
+  return true;
+}
+
+void PathEvidence::EndTurn(const AttemptTask& task, const AttemptReport& report) {
+  if (task.attempts_before == 0) return;
+  const PathView view = HopOf(*task.policy, task.destination, task.mailer.sender);
+  const auto hop = hops_.find(view.hop);
+  if (hop == hops_.end()) return;
+  for (auto& [source, witness] : hop->second.witnesses) {
+    if (witness.queue_id != task.queue_id || witness.destination != task.destination) continue;
+    witness.queue_id.clear();
+    witness.taken = absl::InfinitePast();
+    if (source == SourceOf(task, view.kind)) continue;
+    if (report.HasOutcome(smtp::OutcomeClass::kPermanent)) {
+      witness.deliveries = 0;
+    } else if (ShowsAcceptance(task, report)) {
+      witness.delivered = parts_.clock.Now();
+      ++witness.deliveries;
+    }
+  }
+}
+
+absl::Time PathEvidence::ConfirmationsCountFrom(const PathView& view) const {
+  const absl::Time delivered = Delivered(view, std::nullopt).ended;
+  const Pause* const fault = view.kind == HopKind::kMx ? RelayFaultOf(*view.policy) : nullptr;
+  return fault == nullptr || fault->Holds(view.now) ? delivered : std::max(delivered, fault->until);
+}
+
+void PathEvidence::OnConfirmed(const PathView& view) {
+  std::map<std::string, absl::Time>& confirmed = hops_[view.hop].confirmed;
+  std::erase_if(confirmed, [&, from = ConfirmationsCountFrom(view)](const auto& one) {
+    return one.second <= from || one.second > view.now;
+  });
+  if (confirmed.size() < RefusalSeries::kSubjectsToFail) confirmed[view.path.hop] = view.now;
+}
+
+absl::Time PathEvidence::RelayRefusedAt(const PathView& view) const {
+  const auto hop = hops_.find(view.hop);
+  if (view.kind != HopKind::kMx || hop == hops_.end() ||
+      hop->second.confirmed.size() < RefusalSeries::kSubjectsToFail)
+    return absl::InfiniteFuture();
+  const auto [first, last] = std::ranges::minmax_element(
+      hop->second.confirmed, {}, [](const auto& one) { return one.second; });
+  return first->second > ConfirmationsCountFrom(view) ? last->second : absl::InfiniteFuture();
+}
+
+bool PathEvidence::IsRefusedEverywhere(const PathView& view) const {
+  if (view.kind == HopKind::kMx) {
+    const Pause* const fault = RelayFaultOf(*view.policy);
+    return RelayRefusedAt(view) <= view.now || (fault != nullptr && fault->Holds(view.now) &&
+                                                Delivered(view, std::nullopt).ended < fault->from);
+  }
+  // Mail that has moved is refused at a source without a series of its own, so any series counts.
+  const auto hop = hops_.find(view.hop);
+  return hop != hops_.end() && std::ranges::any_of(hop->second.series, [&](const auto& one) {
+           return AgainstHop(view, one.second).has_value();
+         });
 }
 
 std::string PathEvidence::BestOther(const PathView& view) const {
-  const std::vector<std::string> others = view.Others();
+  const std::vector<std::string> others = view.Witnesses();
   const auto best = std::ranges::max_element(others, {}, [&](const std::string& address) {
     return Delivered(view, view.SourceOf(address)).started;
   });
@@ -240,6 +367,7 @@ std::string PathEvidence::BestOther(const PathView& view) const {
 void PathEvidence::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
                              const AttemptVerdict& verdict) {
   const AttemptReport& report = facts.report;
+  EndTurn(task, report);
   if (report.HasOutcome(smtp::OutcomeClass::kInDoubt)) {
     // It may have arrived, so it is neither retried early nor moved.
     for (auto& [source, series] : hops_[ViewOf(task).hop].series) {
@@ -329,14 +457,9 @@ bool PathEvidence::IsPremature(const AttemptTask& task, bool is_of_whole_hop) co
   const PathView view = ViewOf(task);
   if (view.kind < HopKind::kMx) return false;
   if (view.IsPaused()) return true;
-  // Mail that has moved is refused at a source without a series of its own, so any series counts.
-  const auto hop = hops_.find(view.hop);
-  const auto is_against_hop = [&](const auto& one) {
-    return AgainstHop(view, one.second).has_value();
-  };
-  if (is_of_whole_hop && hop != hops_.end() &&
+  if (is_of_whole_hop && view.kind != HopKind::kMx &&
       view.policy->RouteFor(task.destination, task.mailer.sender).fallback != nullptr &&
-      std::ranges::any_of(hop->second.series, is_against_hop))
+      IsRefusedEverywhere(view))
     return true;
   const std::optional<SeriesSummary> sum = Suspicion(view);
   return sum && (!is_of_whole_hop || (sum->may_be_source() && !view.Others().empty()));
@@ -345,16 +468,14 @@ bool PathEvidence::IsPremature(const AttemptTask& task, bool is_of_whole_hop) co
 std::string PathEvidence::TakeWitness(const AttemptTask& task) {
   const auto hop = hops_.find(HopOf(*task.policy, task.destination, task.mailer.sender).hop);
   if (hop == hops_.end()) return "";
-  const absl::Time now = parts_.clock.Now();
   for (auto& [source, series] : hop->second.series) {
-    if (!series.witness_wanted || now < series.witness_taken + kWitnessTimeout) continue;
+    if (!series.witness_wanted) continue;
     const auto found = std::ranges::find_if(
         series.refusals, [&task](const PathRefusal& one) { return IsOfTask(one, task); });
     if (found == series.refusals.end() || found->was_compared() || !found->is_queued) continue;
     PathView view = ViewOf(task);
     view.source = source;
-    series.witness_taken = now;
-    return BestOther(view);
+    if (TakeTurn(view, task)) return BestOther(view);
   }
   return "";
 }
@@ -379,13 +500,17 @@ void PathEvidence::RetryAll(Series& series) {
   for (const auto& [group, batch] : batches) parts_.retry(group, batch);
 }
 
+void PathEvidence::PauseSource(const PathView& view, const Series& series) {
+  Begin(view, series,
+        {.kind = PausedKind::kNextHop,
+         .place = view.kind == HopKind::kMx ? "*" : view.path.hop,
+         .source = series.address});
+}
+
 bool PathEvidence::CompareSources(const PathView& view, const SeriesSummary& sum, Series& series) {
   if (view.Others().empty()) return true;
   if (sum.blames_source) {
-    Begin(view, series,
-          {.kind = PausedKind::kNextHop,
-           .place = view.kind == HopKind::kMx ? "*" : view.path.hop,
-           .source = series.address});
+    PauseSource(view, series);
     return false;
   }
   // The source has the last turn, because the receiver may have recovered meanwhile.
@@ -397,7 +522,8 @@ bool PathEvidence::CompareSources(const PathView& view, const SeriesSummary& sum
       LastTraffic(view) < sum.refused_elsewhere + kNextWitnessAfter)
     return true;
   series.witness_wanted = series.witness_wanted.value_or(view.now);
-  if (view.now >= series.witness_taken + kWitnessTimeout) RetryOne(view, series);
+  if (view.now >= hops_[view.hop].witnesses[view.source].taken + kWitnessTimeout)
+    RetryOne(view, series);
   return view.now >= *series.witness_wanted + kWitnessTimeout;
 }
 
@@ -452,7 +578,13 @@ bool PathEvidence::Review(const std::string& hop, const PathSource& source, Seri
   if (view.kind == HopKind::kNone || view.hop != hop) return false;
   view.source = source;
   view.path.used = series.address;
-  std::erase_if(series.refusals, [&, refuted = Delivered(view, source).started](const auto& one) {
+  const absl::Time refuted = Delivered(view, source).started;
+  Witness& witness = hops_[hop].witnesses[source];
+  if (refuted > witness.delivered || view.IsPaused()) witness.deliveries = 0;
+  if (witness.deliveries >= kMovesToPause) PauseSource(view, series);
+  // The DSNs of those bounces may be accepted in a moment.
+  if (view.now >= RelayRefusedAt(view) + view.settle()) Begin(view, series, RelayFaultScope());
+  std::erase_if(series.refusals, [&](const auto& one) {
     return one.ended < refuted || absl::AbsDuration(view.now - one.ended) > kSeriesLifetime;
   });
   const SeriesSummary sum = Summarize(view, series, source);
@@ -476,6 +608,11 @@ bool PathEvidence::Review(const std::string& hop, const PathSource& source, Seri
 }
 
 void PathEvidence::Tick() {
+  const PathView direct{.now = parts_.clock.Now(), .policy = parts_.policy.Current()};
+  const Pause* const fault = RelayFaultOf(*direct.policy);
+  if (fault != nullptr && fault->Holds(direct.now) &&
+      Delivered(direct, std::nullopt).ended > fault->from)
+    pause_store_.End(*fault, "a message was delivered");
   for (auto& [name, hop] : hops_) {
     for (auto one = hop.series.begin(); one != hop.series.end();) {
       one = Review(name, one->first, one->second) ? std::next(one) : hop.series.erase(one);

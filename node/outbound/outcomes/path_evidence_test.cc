@@ -41,6 +41,15 @@ class PathEvidenceTest : public WideRefusalsTest {
     if (instead) return instead->is_replayed ? "bounces" : "waits";
     return task->source->trial == "192.0.2.2" ? "node 2" : "attempt";
   }
+  std::vector<Task> RefuseAtOneMxHost(int messages, const char* text = kSpamReply) {
+    SetPolicy("");
+    AddNodes();
+    std::vector<Task> tasks;
+    for (int i = 0; i < messages; ++i)
+      EXPECT_EQ(Attempt(tasks.emplace_back(Mail()), text), "deferred");
+    Pass(absl::Seconds(10));
+    return tasks;
+  }
   // One message each for three unrelated receivers.
   std::vector<Task> RefuseAtMxHosts() {
     SetPolicy("");
@@ -216,22 +225,30 @@ TEST_F(PathEvidenceTest, NeitherOneSenderNorUnknownRecipientsStartTheFallback) {
   EXPECT_EQ(diversions_, 1);
 }
 
-TEST_F(PathEvidenceTest, AnMxRefusalIsFinalWithoutARepeat) {
+TEST_F(PathEvidenceTest, AnMxRefusalIsFinalWithoutARepeatAfterADelivery) {
   SetPolicy("");
   EXPECT_EQ(Attempt(Mail(), kSpamReply), "final") << "there is no other node";
   AddNodes();
-  const Task proven = Mail(), quiet = Mail();
-  Attempt(proven, kSpamReply);
-  for (int i = 0; i < 5; ++i) {
-    AttemptAtNode2(Mail(), "");
-    Pass(absl::Minutes(3));
-    ASSERT_EQ(Due(proven), "waits");
-  }
+  const Task task = Mail();
+  Attempt(task, kSpamReply);
+  AttemptAtNode2(Mail(), "");
+  ASSERT_EQ(Due(task), "waits");
   Attempt(Mail("b.test"), "");
-  EXPECT_EQ(Due(proven), "bounces");
-  Attempt(quiet, kSpamReply);
-  Pass(UnprovenMail::kQuietWait);
-  EXPECT_EQ(Due(quiet), "bounces");
+  EXPECT_EQ(Due(task), "bounces");
+}
+
+TEST_F(PathEvidenceTest, ASecondNodeSettlesARefusalAfterTenSeconds) {
+  AddNodes();
+  for (const char* policy : {"", R"(routes { destination: "a.test" next_hop: "[mx.test]" })"}) {
+    SetPolicy(policy);
+    const Task task = Mail();
+    Attempt(task, kSpamReply);
+    Pass(absl::Seconds(9));
+    EXPECT_EQ(Due(task), "waits");
+    Pass(absl::Seconds(1));
+    ASSERT_EQ(Due(task), "node 2");
+    EXPECT_EQ(AttemptAtNode2(task, kSpamReply), "final");
+  }
 }
 
 TEST_F(PathEvidenceTest, ANodeIsPausedIfItStillFailsAfterAnotherHasDelivered) {
@@ -241,20 +258,132 @@ TEST_F(PathEvidenceTest, ANodeIsPausedIfItStillFailsAfterAnotherHasDelivered) {
   AttemptAtNode2(tasks[0], "");
   Pass(absl::Seconds(1));
   EXPECT_EQ(InForce(), "");
-  ASSERT_EQ(Due(tasks[1]), "attempt");
-  Attempt(tasks[1], kSpamReply);
+  Attempt(Mail(), kSpamReply);
   Pass(absl::Seconds(1));
+  EXPECT_EQ(InForce(), "[address 192.0.2.1 at next hop *]");
+}
+
+TEST_F(PathEvidenceTest, MailMovesOneMessageAtATimeUntilThreeAreDelivered) {
+  const std::vector<Task> tasks = RefuseAtOneMxHost(4);
+  for (size_t i = 0; i < 3; ++i) {
+    ASSERT_EQ(InForce(), "");
+    ASSERT_EQ(Due(tasks[i]), "node 2");
+    EXPECT_EQ(Due(tasks[i + 1]), "waits");
+    AttemptAtNode2(tasks[i], "");
+    Pass(absl::Seconds(1));
+  }
   EXPECT_EQ(InForce(), "[address 192.0.2.1 at next hop *]");
   EXPECT_EQ(Attempt(Mail(), kForeignReply), "moves");
 }
 
-TEST_F(PathEvidenceTest, MailThatASecondNodeCannotDeliverEitherMovesNoFurther) {
-  const std::vector<Task> tasks = RefuseAtMxHosts();
-  ASSERT_EQ(Due(tasks[0]), "node 2");
-  AttemptAtNode2(tasks[0], kSpamReply);
-  Pass(UnprovenMail::kQuietWait);
-  for (const Task& task : tasks) EXPECT_EQ(Due(task), "bounces");
+TEST_F(PathEvidenceTest, ARefusalOfTheSecondNodeEndsTheMove) {
+  for (const Task& task : RefuseAtOneMxHost(4)) {
+    ASSERT_EQ(Due(task), "node 2");
+    EXPECT_EQ(AttemptAtNode2(task, task->queue_id == "3" ? kSpamReply : ""), "final");
+    Pass(absl::Seconds(1));
+  }
   EXPECT_EQ(InForce(), "");
+}
+
+TEST_F(PathEvidenceTest, ADeliveryOfTheFirstNodeEndsTheMove) {
+  for (const Task& task : RefuseAtOneMxHost(2)) {
+    ASSERT_EQ(Due(task), "node 2");
+    AttemptAtNode2(task, "");
+  }
+  Attempt(Mail(), "");
+  const Task task = RefuseAtOneMxHost(1).front();
+  ASSERT_EQ(Due(task), "node 2");
+  AttemptAtNode2(task, "");
+  Pass(absl::Seconds(1));
+  EXPECT_EQ(InForce(), "");
+}
+
+TEST_F(PathEvidenceTest, AReplyAboutReputationMovesNothingAndBouncesAfterAMinute) {
+  const Task task = RefuseAtOneMxHost(1, "Poor reputation").front();
+  EXPECT_EQ(Due(task), "waits");
+  Pass(absl::Seconds(50));
+  EXPECT_EQ(Due(task), "bounces");
+}
+
+TEST_F(PathEvidenceTest, MailThatHasMovedAfterA5xxNeedsNoThirdAttempt) {
+  SetPolicy("");
+  AddNodes();
+  phase_ = smtp::Phase::kRcpt;
+  for (const int first : {450, 550}) {
+    const Task task = Mail();
+    code_ = first;
+    ASSERT_EQ(Attempt(task, kListedReply), "moves");
+    code_ = 550;
+    ASSERT_EQ(AttemptAtNode2(task, kSpamReply), "deferred");
+    Pass(absl::Seconds(10));
+    EXPECT_EQ(Due(task), first == 550 ? "bounces" : "attempt");
+  }
+}
+
+TEST_F(PathEvidenceTest, ASecondNodeThatGreylistsIsAskedAgain) {
+  const Task task = RefuseAtOneMxHost(1).front();
+  ASSERT_EQ(Due(task), "node 2");
+  code_ = 451;
+  EXPECT_EQ(AttemptAtNode2(task, "Greylisted"), "deferred");
+  Pass(absl::Minutes(5));
+  EXPECT_EQ(Due(task), "node 2");
+  Pass(absl::Hours(1));
+  EXPECT_EQ(Due(task), "bounces");
+}
+
+TEST_F(PathEvidenceTest, MailBouncesAfterAMinuteIfTheSecondNodeGetsNoSession) {
+  const Task task = RefuseAtOneMxHost(1).front();
+  ASSERT_EQ(Due(task), "node 2");
+  phase_ = smtp::Phase::kGreeting;
+  EXPECT_EQ(AttemptAtNode2(task, kForeignReply), "deferred");
+  EXPECT_EQ(Due(task), "waits");
+  Pass(absl::Seconds(50));
+  EXPECT_EQ(Due(task), "bounces");
+}
+
+TEST_F(PathEvidenceTest, MailWaitsOnceThreeReceiversHaveRefusedTwoNodes) {
+  for (const Task& task : RefuseAtMxHosts()) {
+    path_.hop = "mx." + task->destination;
+    ASSERT_EQ(Due(task), "node 2");
+    ASSERT_EQ(AttemptAtNode2(task, kSpamReply), "final");
+  }
+  const Task overdue = Mail(), repaired = Mail();
+  Attempt(overdue, kSpamReply);
+  Pass(absl::Minutes(59));
+  EXPECT_EQ(InForce(), "[next hop *]");
+  EXPECT_EQ(Due(overdue), "waits");
+  Attempt(repaired, kSpamReply);
+  Pass(absl::Minutes(1));
+  EXPECT_EQ(Due(repaired), "waits");
+  ASSERT_EQ(Due(overdue), "node 2");
+  EXPECT_EQ(AttemptAtNode2(overdue, kSpamReply), "final");
+  Attempt(Mail("d.test"), "");
+  Pass(absl::Seconds(1));
+  EXPECT_EQ(InForce(), "");
+  EXPECT_EQ(Due(repaired), "node 2");
+}
+
+TEST_F(PathEvidenceTest, AnUnknownUserNeedsASecondNodeIfAnotherHasJustDeliveredToIt) {
+  SetPolicy("");
+  AddNodes();
+  phase_ = smtp::Phase::kRcpt;
+  queue::AttemptRecorded attempt;
+  attempt.attempt.node_id = 2;
+  attempt.ended = clock_.Now();
+  queue::RecipientFinal delivered, bounced;
+  delivered.address = "anna@a.test";
+  delivered.end = queue::RecipientEnd::kDelivered;
+  bounced.address = "other@a.test";
+  bounced.end = queue::RecipientEnd::kBounced;
+  evidence_.NoteMailboxes({attempt, bounced, delivered});
+  EXPECT_EQ(Attempt(Mail("a.test", "other"), "User unknown"), "final");
+  const Task task = Mail("a.test", "anna");
+  ASSERT_EQ(Attempt(task, "User unknown"), "deferred");
+  Attempt(Mail(), "");
+  ASSERT_EQ(Due(task), "node 2");
+  EXPECT_EQ(AttemptAtNode2(task, "User unknown"), "final");
+  Pass(absl::Hours(1));
+  EXPECT_EQ(Attempt(Mail("a.test", "anna"), "User unknown"), "final");
 }
 
 }  // namespace

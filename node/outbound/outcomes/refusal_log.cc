@@ -92,6 +92,10 @@ std::vector<LoggedRefusal> RefusalLog::OnDelivery(const LoggedAttempt& delivery)
   return confirmed;
 }
 
+bool RefusalLog::SenderWorks(const LoggedAttempt& mail, absl::Time since) const {
+  return successes_.Last(ScopesOfAttempt(mail)[2]) > since;
+}
+
 void RefusalLog::Expire(absl::Time now) {
   std::erase_if(hops_,
                 [now](const auto& one) { return one.second.back().started < now - kLifetime; });

@@ -14,6 +14,8 @@ constexpr absl::Duration kLookIntervalMin = absl::Seconds(1);
 constexpr absl::Duration kLookIntervalMax = absl::Seconds(20);
 constexpr int kLooksPerSecond = 50;  // In the long run.
 
+absl::Duration LookRound(size_t units) { return absl::Seconds(units) / kLooksPerSecond; }
+
 void SendFrom(const std::string& address, const PathView& view, AttemptTask& task) {
   if (std::ranges::count(view.open, address) == 0) return;
   if (task.source == nullptr && address == view.path.own) return;
@@ -21,8 +23,40 @@ void SendFrom(const std::string& address, const PathView& view, AttemptTask& tas
   task.source->trial = address;
 }
 
+bool HasSentContent(const AttemptReport& report) {
+  return std::ranges::any_of(report.outcomes, [](const auto& one) {
+    return one.phase > smtp::Phase::kData && one.answer.from_remote;
+  });
+}
+
+bool HasRule(const AttemptVerdict& verdict, OutcomeRule rule) {
+  return std::ranges::count(verdict.recipients, rule, &RecipientRuling::rule) > 0;
+}
+
+// By the rule other_address, after a 5xx. Nodes that only failed to connect are in both lists.
+bool HasMovedFrom(const AttemptTask& task, const std::string& address) {
+  if (!task.source) return false;
+  const command::SourceHistory& history = task.source->history;
+  return history.first_refused_us() != 0 && std::ranges::count(history.blocked(), address) >
+                                                std::ranges::count(history.refused(), address);
+}
+
+// Another address would only share the damage. Replies about rate are never permanent.
+bool IsAboutReputation(const smtp::RecipientOutcome& one) {
+  return one.answer.meaning.IsCertainly(smtp::ReplyCause::kReputation);
+}
+
+// The rule suspected_fault has deferred all that stays open, after the content.
+bool IsSuspectedContent(const AttemptReport& heard, const AttemptVerdict& verdict) {
+  return HasRule(verdict, OutcomeRule::kSuspectedFault) && HasSentContent(heard) &&
+         std::ranges::all_of(verdict.recipients, [](const RecipientRuling& one) {
+           return one.rule == OutcomeRule::kSuspectedFault || one.rule == OutcomeRule::kPermanent;
+         });
+}
+
 // What a replay needs, for the recipients that stay open.
-AttemptReport OpenPartOf(const AttemptReport& heard, const AttemptVerdict& verdict) {
+AttemptReport OpenPartOf(const AttemptReport& heard, const AttemptVerdict& verdict,
+                         bool is_suspected) {
   AttemptReport open;
   open.ended = heard.ended;
   open.host = heard.host;
@@ -33,7 +67,8 @@ AttemptReport OpenPartOf(const AttemptReport& heard, const AttemptVerdict& verdi
       continue;
     open.hosts.push_back(i < heard.hosts.size() ? heard.hosts[i] : heard.host);
     // Other rules' deferrals stay deferrals.
-    const bool is_unproven = verdict.recipients[i].rule == OutcomeRule::kUnprovenPath;
+    const bool is_unproven = verdict.recipients[i].rule == OutcomeRule::kUnprovenPath ||
+                             (is_suspected && verdict.recipients[i].rule);
     std::vector<std::string>& lines =
         open.outcomes.emplace_back((is_unproven ? heard : verdict.report).outcomes[i]).answer.lines;
     std::string text = format("{}", fmt::join(lines, " / "));
@@ -69,6 +104,7 @@ std::optional<absl::Time> UnprovenMail::RefusedSince(const AttemptTask& task,
                                                      const queue::rows::UnitRow& unit,
                                                      const PathView& view) const {
   if (const Waiting* const mail = Find(task, view)) {
+    if (mail->is_suspected) return std::nullopt;
     // The earlier refusal was the path's fault, and that fault may be back.
     const auto recovery = recovered_.find(view.hop);
     if (recovery != recovered_.end() && recovery->second > mail->since) return std::nullopt;
@@ -100,8 +136,16 @@ bool UnprovenMail::IsProven(const PathView& view, const PathSource& source,
 
 absl::Time UnprovenMail::Deadline(const PathView& view, absl::Time since) const {
   if (const Pause* const pause = view.LastPause()) since = std::max(since, pause->until);
-  if (view.kind == HopKind::kSmarthost || evidence_.Suspicion(view)) return since + kWaitMax;
-  return std::min(since + kWaitMax, std::max(since, evidence_.LastTraffic(view)) + kQuietWait);
+  return since + kWaitMax;
+}
+
+bool UnprovenMail::WasRefusedElsewhere(const AttemptTask& task, const PathView& view) const {
+  const Waiting* mail = Find(task, view);
+  if (mail != nullptr && !mail->report.HasOutcome(smtp::OutcomeClass::kPermanent)) mail = nullptr;
+  if (mail != nullptr && (mail->is_confirmed || mail->source != view.source)) return true;
+  return std::ranges::any_of(view.Witnesses(), [&](const std::string& address) {
+    return (mail != nullptr && mail->address == address) || HasMovedFrom(task, address);
+  });
 }
 
 absl::Duration UnprovenMail::NextLook(const PathView& view, absl::Time since) const {
@@ -109,7 +153,7 @@ absl::Duration UnprovenMail::NextLook(const PathView& view, absl::Time since) co
   const absl::Duration wait =
       std::clamp(std::min(waited / 2, view.first_retry), kLookIntervalMin, kLookIntervalMax);
   if (waited < kDelayDsnAfter) return std::min(wait, kDelayDsnAfter - waited);
-  const absl::Duration round = absl::Seconds(waiting_.size()) / kLooksPerSecond;
+  const absl::Duration round = LookRound(waiting_.size());
   // At first, the delay DSN is about to be delivered.
   return std::min(std::max(wait, round), std::max(waited - kDelayDsnAfter, kLookIntervalMin));
 }
@@ -132,9 +176,15 @@ void UnprovenMail::AddFacts(const AttemptTask& task, const queue::rows::UnitRow&
   const bool is_overdue = view.now >= Deadline(view, unproven.since);
   // That rule has waited for the same evidence already.
   const bool has_waited = facts->wide && task.last_rule == RuleName(OutcomeRule::kSuspectedFault);
-  const bool waits = !is_proven && (suspicion ? is_smarthost || !is_overdue
-                                              : !is_overdue && !has_waited &&
-                                                    (is_smarthost || !view.Others().empty()));
+  const bool is_second = WasRefusedElsewhere(task, view);
+  facts->is_confirmed = is_second && before && !is_smarthost && pause == nullptr &&
+                        !evidence_.IsRefusedEverywhere(view);
+  // Nodes without addresses of their own are on one machine.
+  const bool may_have_witness =
+      !view.Others().empty() || (view.has_peers && !view.path.addresses.empty());
+  const bool waits = !is_proven && !facts->is_confirmed &&
+                     (suspicion ? is_smarthost || !is_overdue
+                                : !is_overdue && !has_waited && (is_smarthost || may_have_witness));
   unproven.moves = pause != nullptr && !pause->mail.stops_mail() &&
                    !report.HasOutcome(smtp::OutcomeClass::kInDoubt);
   bool is_any = false;
@@ -145,6 +195,11 @@ void UnprovenMail::AddFacts(const AttemptTask& task, const queue::rows::UnitRow&
     if (IsConclusive(one)) {
       is_unproven = pause != nullptr ? pause->test->cause == one.answer.meaning.cause
                                      : waits && suspicion && suspicion->is_long;
+      facts->recipients[i].is_contradicted =
+          !is_second && !is_overdue &&
+          one.answer.meaning.cause == smtp::ReplyCause::kNoSuchRecipient &&
+          evidence_.IsDeliveredElsewhere(view, task.recipients[i].recipient.mailbox);
+      is_unproven |= facts->recipients[i].is_contradicted;
     } else if (one.outcome == smtp::OutcomeClass::kPermanent) {
       // Before MAIL, the probes of other nodes are the evidence.
       is_unproven =
@@ -162,21 +217,46 @@ void UnprovenMail::AddFacts(const AttemptTask& task, const queue::rows::UnitRow&
   facts->unproven = unproven;
 }
 
+UnprovenMail::Waiting UnprovenMail::AfterFailedWitness(Waiting mail, const std::string& address,
+                                                       const AttemptReport& report) {
+  ++mail.attempts;
+  const bool is_deferred = std::ranges::all_of(report.outcomes, [](const auto& one) {
+    return one.answer.from_remote && one.answer.code < 500 && one.phase >= smtp::Phase::kMail;
+  });
+  mail.deferring = is_deferred ? address : "";
+  if (!is_deferred) mail.failed.push_back(address);
+  mail.is_repeated |= !is_deferred && HasSentContent(report);
+  return mail;
+}
+
 void UnprovenMail::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
                              const AttemptVerdict& verdict) {
-  if (!facts.unproven &&
+  const AttemptReport& report = facts.report;
+  const bool is_suspected = IsSuspectedContent(report, verdict);
+  if (!facts.unproven && !facts.is_confirmed && !is_suspected &&
       (task.attempts_before == 0 || !waiting_.contains({task.queue_id, task.unit})))
     return;
-  const AttemptReport& report = facts.report;
   const PathView view = evidence_.ViewOf(task);
-  const Waiting* const before = Find(task, view);
+  if (view.kind < HopKind::kMx) return Put(task, std::nullopt);
+  const Waiting* const last = Find(task, view);
+  const Waiting* const before = last != nullptr && !last->is_suspected ? last : nullptr;
+  if (facts.is_confirmed && HasRule(verdict, OutcomeRule::kPermanent) &&
+      !std::ranges::all_of(report.outcomes, IsConclusive))
+    evidence_.OnConfirmed(view);
   const Pause* const pause = view.LastPause();
   if (before != nullptr && pause != nullptr && pause->until > before->since &&
       view.kind == HopKind::kSmarthost && report.HasOutcome(smtp::OutcomeClass::kDelivered))
     recovered_[view.hop] = std::min(view.now, pause->until);
-  const bool waits = std::ranges::any_of(verdict.recipients, [](const RecipientRuling& one) {
-    return one.rule == OutcomeRule::kUnprovenPath || one.rule == OutcomeRule::kPaused;
+  const bool waits = facts.unproven && (HasRule(verdict, OutcomeRule::kUnprovenPath) ||
+                                        HasRule(verdict, OutcomeRule::kPaused));
+  const bool stays_open = std::ranges::all_of(verdict.report.outcomes, [](const auto& one) {
+    return one.outcome == smtp::OutcomeClass::kTemporary;
   });
+  // A witness that has neither delivered nor confirmed the refusal leaves it as it was.
+  if (!waits && !is_suspected && stays_open && before != nullptr && !report.is_replayed &&
+      before->address != view.path.used && !IsOutdated(view, *before) &&
+      (view.kind != HopKind::kSmarthost || before->is_contradicted))
+    return Put(task, AfterFailedWitness(*before, view.path.used, report));
   // A repeat that has failed temporarily does not make the next refusal the first again.
   if (!waits && before != nullptr && !report.is_replayed && report.destination_failed) {
     Waiting mail = *before;
@@ -184,20 +264,31 @@ void UnprovenMail::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
     mail.is_released = true;
     return Put(task, std::move(mail));
   }
-  if (!facts.unproven || !waits) return Put(task, std::nullopt);
+  if (!waits && !is_suspected) return Put(task, std::nullopt);
   const auto is_content = [](const auto& one) { return one.phase > smtp::Phase::kData; };
+  const bool is_second = WasRefusedElsewhere(task, view);
+  const bool was_sent =
+      (last != nullptr &&
+       (last->is_repeated || (last->has_sent_content && !IsOutdated(view, *last)))) ||
+      is_second ||
+      std::ranges::any_of(view.path.addresses, std::bind_front(HasMovedFrom, std::cref(task)));
   Put(task, Waiting{.kind = view.kind,
                     .hop = view.hop,
                     .source = view.source,
                     .address = view.path.used,
                     .attempts = task.attempts_before + 1,
-                    .since = facts.unproven->since,
+                    .since = is_suspected ? report.ended : facts.unproven->since,
                     .has_sent_content = std::ranges::any_of(report.outcomes, is_content),
                     // Another recipient's rule wants the next attempt.
                     .is_released = verdict.moves || report.wait > absl::ZeroDuration() ||
                                    report.HasOutcome(smtp::OutcomeClass::kInDoubt),
                     .is_reported = before != nullptr && before->is_reported,
-                    .report = OpenPartOf(report, verdict)});
+                    .is_suspected = is_suspected,
+                    .is_contradicted =
+                        std::ranges::any_of(facts.recipients, &RecipientFacts::is_contradicted),
+                    .is_repeated = was_sent && HasSentContent(report),
+                    .is_confirmed = is_second,
+                    .report = OpenPartOf(report, verdict, is_suspected)});
 }
 
 bool UnprovenMail::IsOutdated(const PathView& view, const Waiting& mail) const {
@@ -206,7 +297,8 @@ bool UnprovenMail::IsOutdated(const PathView& view, const Waiting& mail) const {
   for (const Pause* pause : view.pauses) {
     if (pause->until <= refused) continue;
     // At a smarthost, other mail goes first, so that a second refusal can be final.
-    const bool gives_way = view.kind == HopKind::kSmarthost && pause->test->passed &&
+    const bool gives_way = view.kind == HopKind::kSmarthost && !mail.is_suspected &&
+                           pause->test->passed &&
                            (view.now < pause->until + view.settle() || evidence_.Suspicion(view) ||
                             evidence_.Delivered(view, std::nullopt).started > pause->until);
     if (pause->mail.stops_mail() ? !gives_way
@@ -221,27 +313,82 @@ bool UnprovenMail::IsOutdated(const PathView& view, const Waiting& mail) const {
   });
 }
 
-UnprovenMail::Step UnprovenMail::NextStep(const PathView& view, const Waiting& mail,
-                                          AttemptTask& task) const {
-  if (IsOutdated(view, mail)) return Step::kAttempt;
+UnprovenMail::Step UnprovenMail::AskWitness(const PathView& view, const Waiting& mail,
+                                            AttemptTask& task) {
+  PathView usable = view;
+  for (const std::string& address : mail.failed) std::erase(usable.open, address);
+  // Greylisting needs the same address again.
+  const std::string other = std::ranges::count(usable.open, mail.deferring) > 0
+                                ? mail.deferring
+                                : evidence_.BestOther(usable);
+  const bool is_overdue = view.now >= Deadline(view, mail.since);
+  if (other.empty() || mail.is_repeated || (is_overdue && !mail.deferring.empty()) ||
+      std::ranges::any_of(mail.report.outcomes, IsAboutReputation)) {
+    const absl::Time quiet_since = std::max(mail.since, evidence_.LastTraffic(view));
+    const bool is_quiet = view.now >= quiet_since + kWaitWithoutWitness;
+    return is_overdue || (is_quiet && !evidence_.Suspicion(view)) ? Step::kReplay : Step::kWait;
+  }
+  // A delivery after the repair of the relay says nothing about this source.
+  if (!is_overdue && !mail.has_met_fault && !evidence_.TakeTurn(view, task))
+    return Step::kWaitForTurn;
+  SendFrom(other, view, task);
+  return Step::kAttempt;
+}
+
+UnprovenMail::Step UnprovenMail::StepAtReceiver(const PathView& view, Waiting& mail,
+                                                AttemptTask& task) {
+  const std::vector<smtp::RecipientOutcome>& heard = mail.report.outcomes;
+  const bool is_doubted = mail.has_met_fault || evidence_.LastMove(view) > mail.report.ended;
+  const bool is_overdue = view.now >= Deadline(view, mail.since);
+  if (!is_doubted && IsProven(view, mail.source, mail.since)) return Step::kReplay;
+  // Such mail waits only during a long series, which has its own witness.
+  if (!is_doubted && std::ranges::all_of(heard, IsConclusive))
+    return is_overdue || !evidence_.Suspicion(view) ? Step::kReplay : Step::kWait;
+  if (!is_overdue && evidence_.IsRefusedEverywhere(view)) {
+    mail.has_met_fault = view.kind == HopKind::kMx;
+    return Step::kWait;
+  }
+  if (is_doubted && !mail.is_repeated && std::ranges::any_of(heard, IsAboutReputation)) {
+    SendFrom(mail.address, view, task);
+    return Step::kAttempt;
+  }
+  if (view.now < mail.since + view.settle() && !evidence_.IsMoving(view)) return Step::kWait;
+  if (!mail.is_confirmed || (mail.has_met_fault && !mail.is_repeated))
+    return AskWitness(view, mail, task);
+  evidence_.OnConfirmed(view);
+  return Step::kReplay;
+}
+
+UnprovenMail::Step UnprovenMail::StepOfSuspected(const PathView& view, const Waiting& mail,
+                                                 absl::Time until, bool is_expired,
+                                                 AttemptTask& task) const {
+  if (view.now < until && !is_expired) return Step::kWait;
+  const bool is_refuted = until == absl::InfinitePast();
+  // An address that is accepted again is accepted for any message.
+  if (is_refuted && std::ranges::any_of(mail.report.outcomes, IsAboutAddress))
+    return Step::kAttempt;
+  if (mail.is_repeated) return Step::kReplay;
+  if (!is_refuted && view.kind != HopKind::kSmarthost)
+    SendFrom(evidence_.BestOther(view), view, task);
+  return Step::kAttempt;
+}
+
+UnprovenMail::Step UnprovenMail::StepAtSmarthost(const PathView& view, const Waiting& mail,
+                                                 AttemptTask& task) const {
   const std::optional<SeriesSummary> suspicion = evidence_.Suspicion(view);
-  const bool is_smarthost = view.kind == HopKind::kSmarthost;
   const std::vector<smtp::RecipientOutcome>& heard = mail.report.outcomes;
   const bool was_wrong = evidence_.LastMove(view) > mail.report.ended;
   if (was_wrong || IsProven(view, mail.source, mail.since)) {
-    if (!was_wrong && !is_smarthost) return Step::kReplay;
     SendFrom(mail.address, view, task);
     return Step::kAttempt;
   }
   if (!suspicion && !heard.empty() && std::ranges::all_of(heard, IsConclusive))
-    return is_smarthost ? Step::kAttempt : Step::kReplay;
+    return Step::kAttempt;
   const std::string other = evidence_.BestOther(view);
-  const bool other_is_proven = view.kind != HopKind::kMx && !other.empty() && !suspicion &&
+  const bool other_is_proven = !other.empty() && !suspicion &&
                                view.now >= mail.since + view.settle() &&
                                IsProven(view, view.SourceOf(other), mail.since);
-  const bool is_overdue = view.now >= Deadline(view, mail.since);
-  if (!other_is_proven && !is_smarthost) return is_overdue ? Step::kReplay : Step::kWait;
-  if (other_is_proven || is_overdue) {
+  if (other_is_proven || view.now >= Deadline(view, mail.since)) {
     SendFrom(other, view, task);
     return Step::kAttempt;
   }
@@ -254,7 +401,7 @@ UnprovenMail::Step UnprovenMail::NextStep(const PathView& view, const Waiting& m
 
 std::optional<AttemptReport> UnprovenMail::Prepare(AttemptTask& task,
                                                    const queue::rows::UnitRow& unit,
-                                                   bool is_expired) {
+                                                   bool is_expired, absl::Time suspected_until) {
   const std::string witness = evidence_.TakeWitness(task);
   const Key key{task.queue_id, task.unit};
   if (witness.empty() && task.last_rule != RuleName(OutcomeRule::kUnprovenPath) &&
@@ -262,7 +409,8 @@ std::optional<AttemptReport> UnprovenMail::Prepare(AttemptTask& task,
     return std::nullopt;
   PathView view = evidence_.ViewOf(task);
   const bool is_smarthost = view.kind == HopKind::kSmarthost;
-  if (!witness.empty() || (is_smarthost && is_expired)) {
+  const bool is_suspected = task.last_rule == RuleName(OutcomeRule::kSuspectedFault);
+  if (!witness.empty() || (is_smarthost && is_expired && !is_suspected)) {
     SendFrom(witness, view, task);
     return std::nullopt;
   }
@@ -278,9 +426,15 @@ std::optional<AttemptReport> UnprovenMail::Prepare(AttemptTask& task,
   mail.seen = view.now;
   view.source = mail.source;
   view.path.used = mail.address;
-  const Step step = NextStep(view, mail, task);
-  if (step == Step::kWait) {
-    task.postponed_until = view.now + NextLook(view, mail.since);
+  if (IsOutdated(view, mail)) return std::nullopt;
+  const Step step = mail.is_suspected
+                        ? StepOfSuspected(view, mail, suspected_until, is_expired, task)
+                    : mail.is_contradicted ? AskWitness(view, mail, task)
+                    : is_smarthost         ? StepAtSmarthost(view, mail, task)
+                                           : StepAtReceiver(view, mail, task);
+  if (step == Step::kWait || step == Step::kWaitForTurn) {
+    const absl::Duration turn = std::max(LookRound(waiting_.size()), kLookIntervalMin);
+    task.postponed_until = view.now + (step == Step::kWait ? NextLook(view, mail.since) : turn);
     return StoppedReport(task, view.now, view.now);
   }
   // A recipient may have been suppressed meanwhile.
@@ -297,7 +451,8 @@ bool UnprovenMail::TakeDelayDsn(AttemptTask& task) {
   if (found == waiting_.end()) return false;
   Waiting& mail = found->second;
   const absl::Time now = mail.seen = clock_.Now();
-  if (mail.kind != HopKind::kSmarthost || now < mail.since + kDelayDsnAfter) return false;
+  if (mail.kind != HopKind::kSmarthost || mail.is_suspected || now < mail.since + kDelayDsnAfter)
+    return false;
   if (!std::exchange(mail.is_reported, true) && !task.postponed_until) task.postponed_until = now;
   return task.postponed_until.has_value();
 }

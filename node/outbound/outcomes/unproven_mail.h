@@ -5,7 +5,11 @@
 //
 //                   when the path has delivered other mail    without such evidence
 //   smarthost       it is repeated, and a refusal is final    the same after an unpaused hour
-//   any other host  it bounces without a repeat               the same after four quiet minutes
+//   any other host  it bounces without a repeat               after ten seconds it is repeated from
+//                                                             another source, and a refusal is final
+//
+// An unknown recipient that another source has just delivered to always needs that repeat. Content
+// that the rule suspected_fault defers waits in the same way, so that it is sent only twice.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything given outlives it.
@@ -23,7 +27,8 @@ namespace holdfast::node {
 class UnprovenMail {
  public:
   static constexpr absl::Duration kWaitMax = absl::Hours(1);
-  static constexpr absl::Duration kQuietWait = absl::Minutes(4);
+  // If no other source can be asked, and nothing is delivered.
+  static constexpr absl::Duration kWaitWithoutWitness = absl::Minutes(1);
   static constexpr absl::Duration kDelayDsnAfter = absl::Minutes(1);
   static constexpr size_t kRecipientsMax = 20'000;
 
@@ -31,8 +36,10 @@ class UnprovenMail {
 
   // Just before a retry that is no trial. It may choose the task's source address. A result takes
   // the place of the attempt: the mail is postponed, or its last refusals are replayed.
+  // `suspected_until`: see WideRefusals::SuspectedUntil().
   std::optional<AttemptReport> Prepare(AttemptTask& task, const queue::rows::UnitRow& unit,
-                                       bool is_expired);
+                                       bool is_expired,
+                                       absl::Time suspected_until = absl::InfinitePast());
   // For a task that was not attempted. It postpones the task, so that an outcome is written.
   bool TakeDelayDsn(AttemptTask& task);
 
@@ -59,9 +66,16 @@ class UnprovenMail {
     bool has_sent_content = true;
     bool is_released = false;
     bool is_reported = false;
-    AttemptReport report = {};  // Of the recipients that stay open.
+    bool is_suspected = false;             // By the rule suspected_fault.
+    bool is_contradicted = false;          // RecipientFacts::is_contradicted
+    bool is_repeated = false;              // Its content was refused twice.
+    bool is_confirmed = false;             // Two sources have refused it.
+    bool has_met_fault = false;            // It has waited while all receivers refused the relay.
+    std::string deferring = {};            // The witness that has answered with a 4xx.
+    std::vector<std::string> failed = {};  // Witnesses that could not judge it.
+    AttemptReport report = {};             // Of the recipients that stay open.
   };
-  enum class Step { kWait, kAttempt, kReplay };
+  enum class Step { kWait, kWaitForTurn, kAttempt, kReplay };
 
   const Waiting* Find(const AttemptTask& task, const PathView& view) const;
   std::optional<absl::Time> RefusedSince(const AttemptTask& task, const queue::rows::UnitRow& unit,
@@ -70,7 +84,14 @@ class UnprovenMail {
   absl::Time Deadline(const PathView& view, absl::Time since) const;
   // Whether something has happened after which the last refusal says nothing.
   bool IsOutdated(const PathView& view, const Waiting& mail) const;
-  Step NextStep(const PathView& view, const Waiting& mail, AttemptTask& task) const;
+  bool WasRefusedElsewhere(const AttemptTask& task, const PathView& view) const;
+  static Waiting AfterFailedWitness(Waiting mail, const std::string& address,
+                                    const AttemptReport& report);
+  Step StepAtSmarthost(const PathView& view, const Waiting& mail, AttemptTask& task) const;
+  Step StepAtReceiver(const PathView& view, Waiting& mail, AttemptTask& task);
+  Step AskWitness(const PathView& view, const Waiting& mail, AttemptTask& task);
+  Step StepOfSuspected(const PathView& view, const Waiting& mail, absl::Time until, bool is_expired,
+                       AttemptTask& task) const;
   absl::Duration NextLook(const PathView& view, absl::Time since) const;
   void Put(const AttemptTask& task, std::optional<Waiting> mail);
 

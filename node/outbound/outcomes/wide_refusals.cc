@@ -150,6 +150,8 @@ int WideRefusals::Case::AddressesToTry(const smtp::RecipientOutcome& one) const 
   if (cause == ReplyCause::kRelaying) return path.pooled ? kPoolAddressesPerMessageMax : INT_MAX;
   if (hosted) return kNodesPerMessageMax;
   if (one.about != smtp::About::kAddress) return 0;
+  // Content that fails authentication is sent only twice.
+  if (IsAboutSender(cause) && one.phase > smtp::Phase::kData) return kNodesPerMessageMax;
   if (path.pooled) return kPoolAddressesPerMessageMax;
   return cause == ReplyCause::kReputation || cause == ReplyCause::kContent ? 0
                                                                            : kNodesPerMessageMax;
@@ -298,6 +300,22 @@ std::optional<WideFacts> WideRefusals::ObserveRefusal(const Case& of, size_t pos
                                         of.now < std::max(first, of.LastEnd()) + kDeferralMax);
   facts.ran_out_of_addresses = !was_settled && history.settled();
   return facts;
+}
+
+absl::Time WideRefusals::SuspectedUntil(const AttemptTask& task, absl::Time last_attempt) const {
+  if (!task.source) return absl::InfinitePast();
+  const AttemptReport none;
+  const Case of = CaseOf(task, none);
+  if (of.HasPause([&of](const Pause& pause) { return pause.IsOnProbation(of.now); }))
+    return absl::InfiniteFuture();
+  LoggedAttempt mail = of.Attempt();
+  if (log_.SenderWorks(mail, last_attempt)) return absl::InfinitePast();
+  for (const std::string& address : of.path.addresses) {
+    mail.source = address;
+    if (log_.SenderWorks(mail, last_attempt)) return absl::InfinitePast();
+  }
+  const absl::Time first = absl::FromUnixMicros(task.source->history.first_refused_us());
+  return std::max(first, of.LastEnd()) + kDeferralMax;
 }
 
 LoggedRefusal WideRefusals::Describe(const Case& of, size_t position,

@@ -44,6 +44,9 @@ class WideRefusals {
   // Logs a configuration fault, at most once a minute. It also records the fault, so that it is
   // announced even if too little mail waits for a pause.
   void OnVerdict(const AttemptTask& task, const AttemptFacts& facts, const AttemptVerdict& verdict);
+  // For a task that the rule suspected_fault has deferred: when that ends without evidence.
+  // InfinitePast: other mail has refuted the fault since the task's `last_attempt`.
+  absl::Time SuspectedUntil(const AttemptTask& task, absl::Time last_attempt) const;
 
  private:
   struct Case;

@@ -308,7 +308,7 @@ absl::Status SourceAssignment::Decide(const Mail& mail, const NextHopSite& site,
   const Pauses* const pauses = mail.policy->pauses().get();
   const Pause* blocking = nullptr;
   if (source->history.blocked_size() > 0 || source->history.unanswered_node() != 0 ||
-      (pauses && pauses->HoldsSources(parts_.clock.Now()))) {
+      !source->trial.empty() || (pauses && pauses->HoldsSources(parts_.clock.Now()))) {
     const MailPath path = PathTo(mail, site);
     Restrict(mail, path, *source, &*request, &blocking);
     // The selector neither chooses nor limits shared addresses.

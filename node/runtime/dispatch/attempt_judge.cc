@@ -29,8 +29,13 @@ AttemptJudge::AttemptJudge(const Parts& parts)
 std::optional<AttemptReport> AttemptJudge::Prepare(AttemptTask& task,
                                                    const queue::MessageView& message) {
   if (task.tests_first_hop || trials_.IsTrial(task.attempt_id)) return std::nullopt;
-  return unproven_.Prepare(task, message.units[task.unit].row,
-                           IsExpired(task, message, parts_.clock.Now()));
+  const queue::rows::UnitRow& unit = message.units[task.unit].row;
+  const absl::Time suspected_until =
+      task.last_rule == RuleName(OutcomeRule::kSuspectedFault)
+          ? refusals_.SuspectedUntil(task, absl::FromUnixMicros(unit.last_started_us()))
+          : absl::InfinitePast();
+  return unproven_.Prepare(task, unit, IsExpired(task, message, parts_.clock.Now()),
+                           suspected_until);
 }
 
 void AttemptJudge::OnRecorded(const queue::AttemptRecorded& attempt,

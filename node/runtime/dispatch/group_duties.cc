@@ -157,6 +157,7 @@ void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
       parts_.runner.AbortIntended(group_, stopped->ToString());
     }
   }
+  parts_.judge.evidence().NoteMailboxes(events);
   if (!leads_) return;
   recorder_->OnEvents(events);
   scheduler_.OnEvents(events, parts_.clock.Now());
