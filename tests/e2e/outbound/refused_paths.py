@@ -203,17 +203,17 @@ def with_stack(case: Callable[..., None], *arguments: str) -> None:
         case(stack, *arguments)
 
 
-def main() -> int:
-    counter = cases.from_arguments(__doc__)
+def run(description: str, table: dict[str, tuple[Any, ...]]) -> int:
+    counter = cases.from_arguments(description)
     netns.require()
     tools.must("ip", "link", "set", "lo", "up")
     for network in ("192.0.2.0/24", "198.51.100.0/24", "198.18.0.0/16"):
         tools.must("ip", "route", "add", "local", network, "dev", "lo")
-    with concurrent.futures.ThreadPoolExecutor(len(CASES)) as pool:
-        for name, case in CASES.items():
+    with concurrent.futures.ThreadPoolExecutor(len(table)) as pool:
+        for name, case in table.items():
             pool.submit(counter.run, name, with_stack, *case)
     return counter.finish()
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(run(__doc__, CASES))
