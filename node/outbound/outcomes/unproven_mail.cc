@@ -361,7 +361,10 @@ UnprovenMail::Step UnprovenMail::StepAtReceiver(const PathView& view, Waiting& m
 
 UnprovenMail::Step UnprovenMail::StepOfSuspected(const PathView& view, const Waiting& mail,
                                                  absl::Time until, bool is_expired,
-                                                 AttemptTask& task) const {
+                                                 AttemptTask& task) {
+  // The witness of a failed path has delivered such mail, so its words were misleading.
+  if (evidence_.LastMove(view) > mail.report.ended && !mail.is_repeated && !view.Others().empty())
+    return AskWitness(view, mail, task);
   if (view.now < until && !is_expired) return Step::kWait;
   const bool is_refuted = until == absl::InfinitePast();
   // An address that is accepted again is accepted for any message.

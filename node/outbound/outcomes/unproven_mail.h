@@ -91,7 +91,7 @@ class UnprovenMail {
   Step StepAtReceiver(const PathView& view, Waiting& mail, AttemptTask& task);
   Step AskWitness(const PathView& view, const Waiting& mail, AttemptTask& task);
   Step StepOfSuspected(const PathView& view, const Waiting& mail, absl::Time until, bool is_expired,
-                       AttemptTask& task) const;
+                       AttemptTask& task);
   absl::Duration NextLook(const PathView& view, absl::Time since) const;
   void Put(const AttemptTask& task, std::optional<Waiting> mail);
 
