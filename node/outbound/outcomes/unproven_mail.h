@@ -6,7 +6,7 @@
 //                   when the path has delivered other mail    without such evidence
 //   smarthost       it is repeated, and a refusal is final    the same after an unpaused hour
 //   any other host  it bounces without a repeat               after ten seconds it is repeated from
-//                                                             another source, and a refusal is final
+//                                                             another source; a refusal is final
 //
 // An unknown recipient that another source has just delivered to always needs that repeat. Content
 // that the rule suspected_fault defers waits in the same way, so that it is sent only twice.

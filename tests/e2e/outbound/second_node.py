@@ -4,30 +4,19 @@ Each case has its own three nodes, with the default settings. `ops/dev sim --flo
 """
 
 import contextlib
-import dataclasses
 import smtplib
 import sys
 import time
 
 import cases
 import harness
-import refused_paths
+import refusal_world
 import scripted_smtp
 from cases import expect, expect_equal
-from refused_paths import DISABLED, DOMAINS, SENDER, SOURCES, mailboxes, send, wait_delivered
+from refusal_world import DISABLED, DOMAINS, SENDER, SOURCES, mailboxes, send, start_cluster, wait_delivered
 
 SPAM = "554 5.7.1 Message rejected as spam"
 UNKNOWN = "550 5.1.1 User unknown"
-
-
-def start_cluster(stack: contextlib.ExitStack) -> tuple[list[harness.Node], scripted_smtp.Host]:
-    options, hosts = refused_paths.start_mx_hosts(stack)
-    # The load of the test machine must not move a node's groups.
-    three = stack.enter_context(refused_paths.Nodes(
-        dataclasses.replace(options, overload=options.overload.replace("12s", "10s"))))
-    three.start()
-    three.wait_home()
-    return three.nodes, hosts
 
 
 def refuse(hosts: scripted_smtp.Host, verb: str, reply: str, sources: tuple[str, ...] = SOURCES) -> list[str]:
@@ -60,7 +49,7 @@ def spam_bounces_after_two_nodes(stack: contextlib.ExitStack) -> None:
     refused = refuse(hosts, "DOT", SPAM)
     expect_bounce(nodes[0], hosts, "spam@far0.example", 30)
     expect(len(refused) == len(set(refused)) == 2, f"the content came from {refused}")
-    expect_equal(refused_paths.problems_with(nodes[0], "rejected as spam"), [], "problems")
+    expect_equal(refusal_world.problems_with(nodes[0], "rejected as spam"), [], "problems")
 
 
 def mail_bounces_without_a_second_node(stack: contextlib.ExitStack) -> None:
@@ -82,9 +71,9 @@ def mail_bounces_without_a_second_node(stack: contextlib.ExitStack) -> None:
 def mail_in_a_stream_takes_a_second_node(stack: contextlib.ExitStack) -> None:
     nodes, hosts = start_cluster(stack)
     refused = refuse(hosts, "DOT", DISABLED, SOURCES[:1])
-    with smtplib.SMTP("127.0.0.1", nodes[0].smtp_port, "client.test", refused_paths.SECONDS) as client:
+    with smtplib.SMTP("127.0.0.1", nodes[0].smtp_port, "client.test", refusal_world.SECONDS) as client:
         client.sendmail(SENDER, ["reader@far0.example"], f"From: {SENDER}\r\nX-Holdfast-Stream: bulk\r\n\r\nNews\r\n")
-    refused_paths.wait_without_bounces(nodes, lambda: refused, "a refusal")
+    refusal_world.wait_without_bounces(nodes, lambda: refused, "a refusal")
     why = nodes[0].cli("queue", "why", nodes[0].cli_json("queue", "list")["messages"][0]["queue_id"]).stdout
     expect("bulk" in why, f"the message is in no stream: {why}")
     wait_delivered(nodes, hosts, ["reader@far0.example"])
@@ -96,14 +85,14 @@ def mail_leaves_an_intercepted_node(stack: contextlib.ExitStack) -> None:
     refused = refuse(hosts, "DOT", DISABLED, SOURCES[1:2])
     began = time.monotonic()
     sent = [one for node in nodes for one in send(node, mailboxes(25, DOMAINS[:2]))]
-    refused_paths.wait_without_bounces(
+    refusal_world.wait_without_bounces(
         nodes, lambda: sum(one in sent for one in hosts.delivered()) >= len(sent), "delivery")
     seconds = time.monotonic() - began
     print(f"the mail of the intercepted node arrived after {seconds:.1f} s")
     expect(refused, "nothing was refused")
     expect(seconds < 120, f"the mail took {seconds:.0f} s")
     wait_delivered(nodes, hosts, sent)
-    refused_paths.expect_one_problem(nodes[0], "Outbound mail is disabled", SOURCES[1])
+    refusal_world.expect_one_problem(nodes[0], "Outbound mail is disabled", SOURCES[1])
 
 
 def a_known_mailbox_needs_two_nodes(stack: contextlib.ExitStack) -> None:
@@ -111,7 +100,7 @@ def a_known_mailbox_needs_two_nodes(stack: contextlib.ExitStack) -> None:
     wait_delivered(nodes, hosts, send(nodes[0], ["anna@far0.example", "gone@far0.example"]))
     refused = refuse(hosts, "RCPT", UNKNOWN, SOURCES[1:2])
     send(nodes[1], ["anna@far0.example"])
-    refused_paths.wait_without_bounces(nodes, lambda: hosts.delivered().count("anna@far0.example") == 2, "delivery")
+    refusal_world.wait_without_bounces(nodes, lambda: hosts.delivered().count("anna@far0.example") == 2, "delivery")
     expect_equal(refused, [SOURCES[1]], "refusals of the mailbox that exists")
     refused = refuse(hosts, "RCPT", UNKNOWN)
     expect_bounce(nodes[1], hosts, "typo@far0.example", 10)
@@ -129,4 +118,4 @@ CASES = {
 }
 
 if __name__ == "__main__":
-    sys.exit(refused_paths.run(__doc__, CASES))
+    sys.exit(refusal_world.run(__doc__, CASES))
