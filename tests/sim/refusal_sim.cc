@@ -162,10 +162,13 @@ class RefusalSim final : DefaultCluster, RemoteScript {
       if (round > 1) Watch(scenario_.gap);
       const absl::Duration sent = loop_.now();
       const uint64_t refusals = counts_["refusals"];
+      const uint64_t reports = counts_["DSNs with the reply"];
       Send(scenario_.node, /*is_bad=*/true);
       while (!failed() && counts_["failure DSNs"] < round && loop_.now() < sent + BounceTime()) {
         RunFor(absl::Seconds(1));
         Observe();
+        Require(loop_.now() < sent + absl::Seconds(90) || counts_["DSNs with the reply"] > reports,
+                "the sender has neither a bounce nor a delay DSN within 90 s");
       }
       Require(counts_["failure DSNs"] == round,
               format("the sender has no bounce within {}", absl::FormatDuration(BounceTime())));
@@ -290,6 +293,7 @@ class RefusalSim final : DefaultCluster, RemoteScript {
     };
     const std::string last_word = scenario_.reply.substr(scenario_.reply.rfind(' ') + 1);
     if (!bad_.contains(TokenOf(step.recipients.front())) || !has(last_word)) return;
+    ++counts_["DSNs with the reply"];
     if (has("\r\nAction: failed")) ++counts_["failure DSNs"];
     if (has("\r\nAction: delayed") && counts_["failure DSNs"] == 0) ++counts_["delay DSNs"];
   }

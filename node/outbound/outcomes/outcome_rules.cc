@@ -222,7 +222,7 @@ constexpr NamedRule kOutcomeRules[] = {
      AwaitsKnownDomain},
     {OutcomeRule::kUnconfirmed, "unconfirmed",
      "DNS has no host, or the host refuses all mail or lacks an extension, and no other node "
-     "confirms that",
+     "confirms that, or the resolver denies every name",
      "deferred, and moves to a node that succeeds",
      [](const Ruling& on) {
        if (!on.recipient.unconfirmed || on.verdict.rule) return false;
