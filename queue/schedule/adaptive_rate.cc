@@ -83,7 +83,7 @@ void AdaptiveRate::Lower(const Refusal& refusal, absl::Duration now) {
     // A small allowance overflows while the rate is held, and only the probe shows what was lost.
     const double probed = HasHeld(now) ? rate_ / 6 : 0;
     rate_ = held_ = std::min(std::max({measured, probed, kLowestRate}), rate_);
-    hold_until_ = now + kRoundWaits.back();
+    hold_until_ = refusal.is_doubted ? now : now + kRoundWaits.back();
   } else {
     Restart();
   }

@@ -25,6 +25,7 @@ class AdaptiveRate {
     uint32_t attempts = 0;  // Earlier ones of that mail, if the receiver has refused it before.
     double full_rate = 0;   // For Receiver::recovery_interval.
     absl::Duration lasted = {};  // For so long, the receiver has refused all mail.
+    bool is_doubted = false;     // It may concern a narrower scope, so its rate is not held.
   };
 
   // How many messages may begin now. If none, it notes that the rate holds mail back.

@@ -5,6 +5,7 @@
 #include <set>
 #include <string_view>
 #include <tuple>
+#include <utility>
 
 namespace holdfast::queue {
 namespace {
@@ -107,8 +108,11 @@ const Throttle* Throttles::OnRefusal(const Refused& refused, absl::Duration now)
     wider = narrows ? Scope{mail.sender, ""} : binding->scope;
   }
   const Throttle* const narrowest = Charge(mail, refused, now);
+  Refused widely = refused;
+  if (wider && wider->sender.empty() && throttles_.size() < kThrottlesToIgnoreReplies)
+    widely.refusal.is_doubted = !std::exchange(FindOrAdd(mail).has_lowered_wider, true);
   if (!wider) wider = WiderScope(mail, refused.deferral.signature);
-  return *wider == mail ? narrowest : Charge(*wider, refused, now);
+  return *wider == mail ? narrowest : Charge(*wider, widely, now);
 }
 
 void Throttles::DropObsolete(absl::Duration now) {

@@ -8,6 +8,8 @@
 //     recipient domain, or all mail. One that is too wide gets no further refusals, so its rate
 //     doubles until it ends.
 //   - The throttle of all mail is lowered only by a change of the refused sender.
+//   - A sender's first refusal under a throttle that it shares may be its own limit. That lowers
+//     the shared rate, which then rises at once instead of being held.
 //   - The narrowest throttles may stand for one limit. So they wait for each other's first probes,
 //     and share one probe while the receiver accepts nothing.
 //
@@ -33,6 +35,7 @@ struct Throttle {
   std::string reply = {};
   uint64_t signature = 0;
   std::string refused_sender = {};  // In the last round.
+  bool has_lowered_wider = false;   // Its mail was refused under a throttle of several senders.
 };
 
 class Throttles {

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "base/random.h"
 #include "tests/sim/situations/targets.h"
 
 namespace holdfast::raft_test {
@@ -89,6 +90,33 @@ TEST(SituationRunTest, NamedSituationsMeetTheirTargets) {
 TEST(SituationRunTest, TwoLimitedSendersDelayNoThird) {
   const SituationVerdict verdict = Judge(NamedSituation("two-senders"));
   EXPECT_LE(verdict.time_ratio, 1) << verdict.text;
+}
+
+// Several limits with one reply look like a limit of the address, which must not be held for long.
+TEST(SituationRunTest, SendersWithLimitsOfTheirOwnDelayAnotherMailingBriefly) {
+  SetLogLevel(LogLevel::kError);
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    Random random(seed);
+    Situation situation{.name = "limited senders", .seed = seed};
+    const size_t senders = random.Between(3, 7);
+    situation.flows.push_back(
+        {.sender = senders, .is_bulk = true, .messages = 500, .start = 15 + 25 * random.Unit()});
+    for (size_t sender = 0; sender < senders; ++sender) {
+      situation.flows.push_back({.sender = sender,
+                                 .domain = random.Below(2),
+                                 .is_bulk = true,
+                                 .messages = 200,
+                                 .start = 3 * random.Unit()});
+      situation.limits.push_back({.scope = ReceiverLimit::Scope::kSenderDomain,
+                                  .subject = sender,
+                                  .reply = "421 4.7.28 Unusual rate of mail from your DKIM domain",
+                                  .rate = 0.5 + 3 * random.Unit(),
+                                  .burst = 5 + 15 * random.Unit()});
+    }
+    const SituationRun run = RunSituation(situation, /*seconds_max=*/130);
+    EXPECT_LE(TimeOfFlow(situation.flows[0], run.arrivals[0]), 30)
+        << "seed " << seed << ", " << senders << " senders";
+  }
 }
 
 // Replies meet their target less often than times: see tests/sim/README.md.
