@@ -21,6 +21,12 @@ bool IsInEvidence(const PauseTest& test, std::string_view coordinate) {
   return std::ranges::count(test.refused, Crc32c(coordinate)) > 0;
 }
 
+void AddCoordinate(std::string_view coordinate, PauseTest* test) {
+  std::erase(test->refused, Crc32c(coordinate));
+  if (test->refused.size() >= kEvidenceCoordinatesMax) test->refused.erase(test->refused.begin());
+  test->refused.push_back(Crc32c(coordinate));
+}
+
 }  // namespace
 
 RefusedMail RefusedMailOf(const AttemptTask& task) {
@@ -29,11 +35,13 @@ RefusedMail RefusedMailOf(const AttemptTask& task) {
 }
 
 void AddToEvidence(const RefusedMail& mail, PauseTest* test) {
-  for (const std::string& coordinate : {MailboxAndSender(mail), mail.destination, mail.sender}) {
-    std::erase(test->refused, Crc32c(coordinate));
-    if (test->refused.size() >= kEvidenceCoordinatesMax) test->refused.erase(test->refused.begin());
-    test->refused.push_back(Crc32c(coordinate));
-  }
+  AddMailboxToEvidence(mail, test);
+  AddCoordinate(mail.destination, test);
+  AddCoordinate(mail.sender, test);
+}
+
+void AddMailboxToEvidence(const RefusedMail& mail, PauseTest* test) {
+  AddCoordinate(MailboxAndSender(mail), test);
 }
 
 bool WasRefusedOnPath(const AttemptTask& task) {

@@ -22,6 +22,8 @@ struct RefusedMail {
 RefusedMail RefusedMailOf(const AttemptTask& task);
 
 void AddToEvidence(const RefusedMail& mail, PauseTest* test);
+// For a refusal that has another cause than the pause, and says nothing about domain or sender.
+void AddMailboxToEvidence(const RefusedMail& mail, PauseTest* test);
 
 // Whether the mail waits for evidence that its path works (unproven_mail.h).
 bool WasRefusedOnPath(const AttemptTask& task);

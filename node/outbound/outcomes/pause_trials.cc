@@ -228,8 +228,9 @@ void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
     // Only once for each mailbox, which is then within the evidence.
     const bool is_wasted =
         is_refused && DifferencesFromEvidence(task, *next.test) > 0 && HasOtherCause(report, next);
-    if (is_refused) AddToEvidence(RefusedMailOf(task), &*next.test);
+    if (is_refused && !is_wasted) AddToEvidence(RefusedMailOf(task), &*next.test);
     if (is_wasted) {
+      AddMailboxToEvidence(RefusedMailOf(task), &*next.test);
       next.test->next_trial = std::min(next.test->next_trial, now + kRepeatAfter);
       pause_store_.Update(next);
     } else if (KeepsDeferring(task, report, next)) {
