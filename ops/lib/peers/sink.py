@@ -3,7 +3,7 @@
 What it does with a recipient follows from the local part, so that a test or a demo chooses by addressing:
 
   reject...   550 5.1.1 at RCPT
-  defer...    451 4.7.1 at RCPT, the first `defer_tries` times for each recipient and id, then accepted
+  defer...    `defer_reply` at RCPT, the first `defer_tries` times for each recipient and id, then accepted
   crash...    calls `on_crash` and accepts
   late...     as others, but the answer to the final dot waits for `late_seconds`
   others      250
@@ -70,6 +70,7 @@ class Record:
 @dataclasses.dataclass(frozen=True)
 class SinkOptions:
     defer_tries: int = 2
+    defer_reply: str = "451 4.7.1 not now, come again"  # Amid deliveries, a node takes this one for a rate limit.
     late_seconds: float = 0.3
     content_bytes_max: int = 64 << 20
     hide: tuple = ()  # EHLO keywords that are not offered: "8BITMIME", "SMTPUTF8", "SIZE".
@@ -197,7 +198,7 @@ class Sink:
                 self._tries[sender, recipient] = tries
                 if tries <= self.options.defer_tries:
                     self._counts["deferred"] += 1
-                    return "451 4.7.1 not now, come again"
+                    return self.options.defer_reply
         if local.startswith("crash") and self.options.on_crash:
             self.options.on_crash()
         return None

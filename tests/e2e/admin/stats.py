@@ -11,10 +11,13 @@ import threading
 import cases
 import cluster_world
 import membership
+import sink
 from cases import expect, expect_equal, wait_until
 
 SECONDS = 60
 POLICY = 'keep_subjects: true streams { name: "news" }'
+# A reply about one mailbox causes no backoff, whose deferrals would be counted too.
+SINK = sink.SinkOptions(keep_content=False, defer_tries=1, defer_reply="452 4.2.2 mailbox full")
 
 
 def send(node, recipient, fields=""):
@@ -138,11 +141,11 @@ def lists_the_oldest_first(world):
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with cluster_world.started(counter, policy_extra=POLICY) as world, counter.story():
+    with cluster_world.started(counter, SINK, policy_extra=POLICY) as world, counter.story():
         counter.run("every node counts each outcome", counts_each_outcome, world)
         counter.run("a crashed node copies what it has lost", survives_a_crash, world)
     counter.run("a new node has the same figures and warnings", lambda: cluster_world.on_own_cluster(
-        survives_a_replacement, policy_extra=POLICY))
+        survives_a_replacement, sink_options=SINK, policy_extra=POLICY))
     counter.run("the queue is listed oldest first, with subjects", lambda: cluster_world.on_own_cluster(
         lists_the_oldest_first, policy_extra="keep_subjects: true", steady_leaders=True))
     return counter.finish()
