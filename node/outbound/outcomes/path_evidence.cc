@@ -33,6 +33,10 @@ const Pause* RelayFaultOf(const PolicySnapshot& policy) {
   return fault != nullptr && fault->test && fault->test->receiver == "*" ? fault : nullptr;
 }
 
+bool IsDsnToMx(const PathView& view, std::string_view sender) {
+  return view.kind == HopKind::kMx && sender.empty();
+}
+
 bool IsOfTask(const PathRefusal& refusal, const AttemptTask& task) {
   return refusal.queue_id == task.queue_id && refusal.mail.destination == task.destination;
 }
@@ -59,7 +63,7 @@ std::string SubjectOfRefusal(const PathView& view, const AttemptTask& task,
   const std::string& mailbox = task.recipients[position].recipient.mailbox;
   if (one.answer.meaning.cause == smtp::ReplyCause::kGreylisting && task.attempts_before == 0)
     return "";
-  if (view.kind == HopKind::kMx) return view.path.hop;
+  if (view.kind == HopKind::kMx) return task.mailer.sender.empty() ? "" : view.path.hop;
   const RouteSettings& route = task.policy->RouteFor(task.destination, task.mailer.sender);
   // A working provider may refuse the null sender.
   if (task.mailer.sender.empty() && route.sender.empty()) return "";
@@ -195,7 +199,8 @@ void PathEvidence::OnDelivery(const AttemptTask& task, const AttemptReport& repo
   PathView view = HopOf(*task.policy, task.destination, task.mailer.sender);
   if (view.kind == HopKind::kNone || !ShowsAcceptance(task, report)) return;
   view.source = SourceOf(task, view.kind);
-  hops_[view.hop].own[view.source].Add({report.started, report.ended}, parts_.clock.Now());
+  if (!IsDsnToMx(view, task.mailer.sender))
+    hops_[view.hop].own[view.source].Add({report.started, report.ended}, parts_.clock.Now());
   Compare(view, task, &PathRefusal::accepted_elsewhere);
 }
 
@@ -204,7 +209,7 @@ void PathEvidence::OnRecorded(const queue::AttemptRecorded& attempt,
   if (attempt.delivered == 0 || IsExemptMailbox(recipient.address)) return;
   const std::string& sender = recipient.message.sender;
   const PathView view = HopOf(*parts_.policy.Current(), attempt.destination, sender);
-  if (view.kind == HopKind::kNone) return;
+  if (view.kind == HopKind::kNone || IsDsnToMx(view, sender)) return;
   Hop& hop = hops_[view.hop];
   // The other node's clock may be ahead.
   const absl::Time now = parts_.clock.Now();
@@ -229,19 +234,28 @@ void PathEvidence::NoteMailboxes(const std::vector<queue::Event>& events) {
       continue;
     const absl::Time ended = std::min(attempt->ended, parts_.clock.Now());
     // The leader stands for an address that nodes share, or that is not on the path, as with IPv6.
-    mailboxes_.Add({.node = attempt->attempt.node_id, .mailbox = one->address}, ended);
-    if (!attempt->local.empty())
-      mailboxes_.Add({.source = attempt->local, .mailbox = one->address}, ended);
+    const std::string key = smtp::ToLowerAscii(one->address);
+    mailboxes_.Add({.node = attempt->attempt.node_id, .mailbox = key}, ended);
+    if (!attempt->local.empty()) mailboxes_.Add({.source = attempt->local, .mailbox = key}, ended);
   }
 }
 
 bool PathEvidence::IsDeliveredElsewhere(const PathView& view, std::string_view mailbox) const {
-  return std::ranges::any_of(view.Others(), [&](const std::string& address) {
-    const absl::Time last = std::max(
-        mailboxes_.Last({.source = address, .mailbox = mailbox}),
-        mailboxes_.Last({.node = view.path.HolderOf(address).value(), .mailbox = mailbox}));
-    return absl::AbsDuration(view.now - last) < kMailboxLifetime;
-  });
+  const std::vector<std::string> others = view.Others();
+  const std::string key = smtp::ToLowerAscii(mailbox);
+  const auto is_recent = [&](const Coordinates& at) {
+    return absl::AbsDuration(view.now - mailboxes_.Last(at)) < kMailboxLifetime;
+  };
+  // The node that has delivered may be down by now.
+  const auto by_node = [&](NodeId node) {
+    return node != view.source.node && is_recent({.node = node.value(), .mailbox = key});
+  };
+  const auto by_address = [&](const std::string& address) {
+    return is_recent({.source = address, .mailbox = key}) ||
+           is_recent({.node = view.path.HolderOf(address).value(), .mailbox = key});
+  };
+  return !others.empty() && (std::ranges::any_of(others, by_address) ||
+                             std::ranges::any_of(parts_.peers.peers(), by_node));
 }
 
 LastDelivery PathEvidence::Delivered(const PathView& view,
@@ -325,7 +339,8 @@ absl::Time PathEvidence::ConfirmationsCountFrom(const PathView& view) const {
   return fault == nullptr || fault->Holds(view.now) ? delivered : std::max(delivered, fault->until);
 }
 
-void PathEvidence::OnConfirmed(const PathView& view) {
+void PathEvidence::OnConfirmed(const PathView& view, const AttemptTask& task) {
+  if (IsDsnToMx(view, task.mailer.sender)) return;
   std::map<std::string, absl::Time>& confirmed = hops_[view.hop].confirmed;
   std::erase_if(confirmed, [&, from = ConfirmationsCountFrom(view)](const auto& one) {
     return one.second <= from || one.second > view.now;
@@ -541,12 +556,11 @@ void PathEvidence::Begin(const PathView& view, const Series& series, const Pause
   }
   std::string whose = mail.sender.empty() ? "this cluster" : mail.sender;
   if (!mail.source.empty()) whose = format("{} of node {}", mail.source, view.source.node.value());
-  BeginRefusalPause(
-      pause_store_, *view.policy, mail, kAutoPauseDuration,
-      format("{} all mail from {}: {} ({} attempts in a row)",
-             view.kind == HopKind::kMx ? "unrelated receivers reject" : "the next hop rejects",
-             whose, series.reply, series.refusals.size()),
-      std::move(test));
+  BeginRefusalPause(pause_store_, *view.policy, mail, kAutoPauseDuration,
+                    format("{} all mail from {}: {} ({} attempts in a row)",
+                           view.kind == HopKind::kMx ? "MX hosts reject" : "the next hop rejects",
+                           whose, series.reply, series.refusals.size()),
+                    std::move(test));
 }
 
 void PathEvidence::ActOnHop(const PathView& view, const AttemptTask& sample, const Series& series) {
@@ -582,7 +596,7 @@ bool PathEvidence::Review(const std::string& hop, const PathSource& source, Seri
   Witness& witness = hops_[hop].witnesses[source];
   if (refuted > witness.delivered || view.IsPaused()) witness.deliveries = 0;
   if (witness.deliveries >= kMovesToPause) PauseSource(view, series);
-  // The DSNs of those bounces may be accepted in a moment.
+  // Mail that is under way may be accepted in a moment.
   if (view.now >= RelayRefusedAt(view) + view.settle()) Begin(view, series, RelayFaultScope());
   std::erase_if(series.refusals, [&](const auto& one) {
     return one.ended < refuted || absl::AbsDuration(view.now - one.ended) > kSeriesLifetime;

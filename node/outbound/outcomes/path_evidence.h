@@ -1,7 +1,8 @@
 // node/outbound/outcomes/path_evidence.h
 // PathEvidence knows when each path last delivered mail, and acts on a path that refuses everything
 // (refusal_series.h). At a route's next hop, a path is the source address, the host and the login.
-// For direct delivery it is the node, with all MX hosts.
+// For direct delivery it is the node, with all MX hosts. DSNs are no evidence there: most go to our
+// own domains, which accept a node that all others refuse.
 //
 // Refused messages are tried from another source, the *witness*, one at a time: when their path has
 // failed, or when UnprovenMail asks for it.
@@ -88,7 +89,7 @@ class PathEvidence {
   // For the events of all queue groups: remembers which source has delivered to which mailbox.
   void NoteMailboxes(const std::vector<queue::Event>& events);
   // Mail bounces because two sources have refused it.
-  void OnConfirmed(const PathView& view);
+  void OnConfirmed(const PathView& view, const AttemptTask& task);
 
   PathView ViewOf(const AttemptTask& task) const;
   // Without `source`: from any.
@@ -99,7 +100,7 @@ class PathEvidence {
   absl::Time LastMove(const PathView& view) const;
   // Whether the last message that a witness has answered for was delivered.
   bool IsMoving(const PathView& view) const;
-  // Whether one of view.Others() has delivered to the mailbox within the last hour.
+  // Whether another source has delivered to the mailbox within the last hour, and one can be asked.
   bool IsDeliveredElsewhere(const PathView& view, std::string_view mailbox) const;
   // The address among view.Witnesses() that has delivered last; empty if there is none.
   std::string BestOther(const PathView& view) const;

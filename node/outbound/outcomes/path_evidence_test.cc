@@ -298,11 +298,49 @@ TEST_F(PathEvidenceTest, ADeliveryOfTheFirstNodeEndsTheMove) {
   EXPECT_EQ(InForce(), "");
 }
 
-TEST_F(PathEvidenceTest, AReplyAboutReputationMovesNothingAndBouncesAfterAMinute) {
-  const Task task = RefuseAtOneMxHost(1, "Poor reputation").front();
-  EXPECT_EQ(Due(task), "waits");
+TEST_F(PathEvidenceTest, OneNodesReputationBouncesNothing) {
+  EXPECT_EQ(Due(RefuseAtOneMxHost(1, "Poor reputation").front()), "node 2");
+}
+
+TEST_F(PathEvidenceTest, ADeliveredDsnSettlesNoRefusalOfAnMxHost) {
+  const Task task = RefuseAtOneMxHost(1).front();
+  const Task dsn = Mail("shop.test");
+  dsn->mailer.sender.clear();
+  Attempt(dsn, "");
+  EXPECT_EQ(Due(task), "node 2");
+}
+
+TEST_F(PathEvidenceTest, ADeferredRecipientDoesNotRepeatRefusedContent) {
+  SetPolicy("");
+  const Task task = Mail();
+  task->recipients.emplace_back().recipient.mailbox = "other@a.test";
+  ASSERT_EQ(AttemptEach(task, {kFullReply, "Rejected per DMARC policy"}), "deferred");
+  Pass(absl::Minutes(5));
+  unproven_.Prepare(*task, {}, /*is_expired=*/false, clock_.Now() + absl::Minutes(55));
+  EXPECT_TRUE(task->postponed_until.has_value());
+}
+
+TEST_F(PathEvidenceTest, ANewLeaderIsTheSecondNode) {
+  SetPolicy("");
+  AddNodes();
+  for (const uint64_t last_leader : {1U, 2U}) {
+    const Task task = Mail();
+    task->attempts_before = 1;
+    unit_.set_last_node_id(last_leader);
+    queue::rows::RecipientRow& row = *unit_.add_recipients();
+    row.set_rule(std::string(RuleName(OutcomeRule::kUnprovenPath)));
+    row.set_final_after_us(absl::ToUnixMicros(clock_.Now() + UnprovenMail::kWaitMax));
+    EXPECT_EQ(Attempt(task, kSpamReply), last_leader == 1 ? "deferred" : "final");
+  }
+}
+
+TEST_F(PathEvidenceTest, MailThatWasInDoubtGetsNoSecondNode) {
+  const Task task = RefuseAtOneMxHost(1).front();
+  queue::rows::UnitRow unit;
+  unit.set_in_doubt_count(1);
+  EXPECT_EQ(Due(task, unit), "waits");
   Pass(absl::Seconds(50));
-  EXPECT_EQ(Due(task), "bounces");
+  EXPECT_EQ(Due(task, unit), "bounces");
 }
 
 TEST_F(PathEvidenceTest, MailThatHasMovedAfterA5xxNeedsNoThirdAttempt) {
@@ -371,7 +409,7 @@ TEST_F(PathEvidenceTest, AnUnknownUserNeedsASecondNodeIfAnotherHasJustDeliveredT
   attempt.attempt.node_id = 2;
   attempt.ended = clock_.Now();
   queue::RecipientFinal delivered, bounced;
-  delivered.address = "anna@a.test";
+  delivered.address = "Anna@a.test";
   delivered.end = queue::RecipientEnd::kDelivered;
   bounced.address = "other@a.test";
   bounced.end = queue::RecipientEnd::kBounced;

@@ -20,6 +20,7 @@ namespace holdfast::node {
 
 inline constexpr char kListedReply[] = "Client host blocked using zen.spamhaus.org";
 inline constexpr char kForeignReply[] = "Zustellung nicht gestattet";
+inline constexpr char kFullReply[] = "The mailbox is full today";  // Always 452 at RCPT.
 
 class WideRefusalsTest : public ::testing::Test {
  protected:
@@ -74,18 +75,20 @@ class WideRefusalsTest : public ::testing::Test {
       smtp::RecipientOutcome& one = report.outcomes.emplace_back();
       one.outcome = smtp::OutcomeClass::kDelivered;
       if (text.empty()) continue;
+      const bool is_full = text == kFullReply;
+      const smtp::Phase phase = is_full ? smtp::Phase::kRcpt : phase_;
       smtp::ReceivedReply reply;
-      reply.code = code_;
+      reply.code = is_full ? 452 : code_;
       reply.lines = {text};
-      const smtp::Answer answer = smtp::RemoteRefusal(phase_, reply);
-      const smtp::Refusal refusal = smtp::JudgeRefusal(phase_, answer, {});
-      one = {refusal.outcome, phase_, answer, refusal.about, refusal.elsewhere};
+      const smtp::Answer answer = smtp::RemoteRefusal(phase, reply);
+      const smtp::Refusal refusal = smtp::JudgeRefusal(phase, answer, {});
+      one = {refusal.outcome, phase, answer, refusal.about, refusal.elsewhere};
     }
     trials_.OnDone(*task, report);
     AttemptFacts facts(report);
     facts.wide = refusals_.Observe(*task, report);
     if (texts.front().empty()) Record(*task, report);
-    unproven_.AddFacts(*task, {}, &facts);
+    unproven_.AddFacts(*task, unit_, &facts);
     const AttemptVerdict verdict = Decide(facts);
     unproven_.OnVerdict(*task, facts, verdict);
     evidence_.OnVerdict(*task, facts, verdict);
@@ -138,6 +141,7 @@ class WideRefusalsTest : public ::testing::Test {
   ManualClock clock_{absl::FromUnixSeconds(1'700'000'000)};
   std::map<std::string, RecordRow> rows_;
   std::string remote_ = "mx.test [192.0.2.25]:25";
+  queue::rows::UnitRow unit_;
   uint64_t messages_ = 0;
   smtp::Phase phase_ = smtp::Phase::kRcpt;
   int code_ = 550;

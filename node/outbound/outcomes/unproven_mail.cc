@@ -41,17 +41,17 @@ bool HasMovedFrom(const AttemptTask& task, const std::string& address) {
                                                 std::ranges::count(history.refused(), address);
 }
 
-// Another address would only share the damage. Replies about rate are never permanent.
-bool IsAboutReputation(const smtp::RecipientOutcome& one) {
-  return one.answer.meaning.IsCertainly(smtp::ReplyCause::kReputation);
-}
-
-// The rule suspected_fault has deferred all that stays open, after the content.
+// The rule suspected_fault has deferred the content. Recipients that were deferred at RCPT wait
+// too, because their retry would send it again.
 bool IsSuspectedContent(const AttemptReport& heard, const AttemptVerdict& verdict) {
-  return HasRule(verdict, OutcomeRule::kSuspectedFault) && HasSentContent(heard) &&
-         std::ranges::all_of(verdict.recipients, [](const RecipientRuling& one) {
-           return one.rule == OutcomeRule::kSuspectedFault || one.rule == OutcomeRule::kPermanent;
-         });
+  if (!HasRule(verdict, OutcomeRule::kSuspectedFault) || !HasSentContent(heard)) return false;
+  for (size_t i = 0; i < heard.outcomes.size(); ++i) {
+    const std::optional<OutcomeRule> rule = verdict.recipients[i].rule;
+    if (rule != OutcomeRule::kSuspectedFault && rule != OutcomeRule::kPermanent &&
+        (heard.outcomes[i].phase != smtp::Phase::kRcpt || heard.outcomes[i].answer.code / 100 != 4))
+      return false;
+  }
+  return true;
 }
 
 // What a replay needs, for the recipients that stay open.
@@ -176,7 +176,10 @@ void UnprovenMail::AddFacts(const AttemptTask& task, const queue::rows::UnitRow&
   const bool is_overdue = view.now >= Deadline(view, unproven.since);
   // That rule has waited for the same evidence already.
   const bool has_waited = facts->wide && task.last_rule == RuleName(OutcomeRule::kSuspectedFault);
-  const bool is_second = WasRefusedElsewhere(task, view);
+  // A new leader knows only the row.
+  const bool follows_other_leader = before && Find(task, view) == nullptr && !view.path.pooled &&
+                                    NodeId(unit.last_node_id()) != view.source.node;
+  const bool is_second = follows_other_leader || WasRefusedElsewhere(task, view);
   facts->is_confirmed = is_second && before && !is_smarthost && pause == nullptr &&
                         !evidence_.IsRefusedEverywhere(view);
   // Nodes without addresses of their own are on one machine.
@@ -242,7 +245,7 @@ void UnprovenMail::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
   const Waiting* const before = last != nullptr && !last->is_suspected ? last : nullptr;
   if (facts.is_confirmed && HasRule(verdict, OutcomeRule::kPermanent) &&
       !std::ranges::all_of(report.outcomes, IsConclusive))
-    evidence_.OnConfirmed(view);
+    evidence_.OnConfirmed(view, task);
   const Pause* const pause = view.LastPause();
   if (before != nullptr && pause != nullptr && pause->until > before->since &&
       view.kind == HopKind::kSmarthost && report.HasOutcome(smtp::OutcomeClass::kDelivered))
@@ -322,8 +325,7 @@ UnprovenMail::Step UnprovenMail::AskWitness(const PathView& view, const Waiting&
                                 ? mail.deferring
                                 : evidence_.BestOther(usable);
   const bool is_overdue = view.now >= Deadline(view, mail.since);
-  if (other.empty() || mail.is_repeated || (is_overdue && !mail.deferring.empty()) ||
-      std::ranges::any_of(mail.report.outcomes, IsAboutReputation)) {
+  if (other.empty() || mail.is_repeated || (is_overdue && !mail.deferring.empty())) {
     const absl::Time quiet_since = std::max(mail.since, evidence_.LastTraffic(view));
     const bool is_quiet = view.now >= quiet_since + kWaitWithoutWitness;
     return is_overdue || (is_quiet && !evidence_.Suspicion(view)) ? Step::kReplay : Step::kWait;
@@ -348,14 +350,10 @@ UnprovenMail::Step UnprovenMail::StepAtReceiver(const PathView& view, Waiting& m
     mail.has_met_fault = view.kind == HopKind::kMx;
     return Step::kWait;
   }
-  if (is_doubted && !mail.is_repeated && std::ranges::any_of(heard, IsAboutReputation)) {
-    SendFrom(mail.address, view, task);
-    return Step::kAttempt;
-  }
   if (view.now < mail.since + view.settle() && !evidence_.IsMoving(view)) return Step::kWait;
   if (!mail.is_confirmed || (mail.has_met_fault && !mail.is_repeated))
     return AskWitness(view, mail, task);
-  evidence_.OnConfirmed(view);
+  evidence_.OnConfirmed(view, task);
   return Step::kReplay;
 }
 
@@ -405,7 +403,8 @@ UnprovenMail::Step UnprovenMail::StepAtSmarthost(const PathView& view, const Wai
 std::optional<AttemptReport> UnprovenMail::Prepare(AttemptTask& task,
                                                    const queue::rows::UnitRow& unit,
                                                    bool is_expired, absl::Time suspected_until) {
-  const std::string witness = evidence_.TakeWitness(task);
+  const bool may_move = unit.in_doubt_count() == 0;
+  const std::string witness = may_move ? evidence_.TakeWitness(task) : "";
   const Key key{task.queue_id, task.unit};
   if (witness.empty() && task.last_rule != RuleName(OutcomeRule::kUnprovenPath) &&
       !waiting_.contains(key))
@@ -429,6 +428,7 @@ std::optional<AttemptReport> UnprovenMail::Prepare(AttemptTask& task,
   mail.seen = view.now;
   view.source = mail.source;
   view.path.used = mail.address;
+  if (!may_move) std::erase_if(view.open, [&](const auto& one) { return one != mail.address; });
   if (IsOutdated(view, mail)) return std::nullopt;
   const Step step = mail.is_suspected
                         ? StepOfSuspected(view, mail, suspected_until, is_expired, task)

@@ -236,7 +236,11 @@ bool RouteFallbacks::Advance(const PolicySnapshot& policy, const Suspicion& susp
   if ((former != nullptr && former->until >= suspicion.since) || age > absl::Minutes(2))
     return true;
   absl::Duration delay = suspicion.test.interval / kSuspicionsPerInterval;
-  if (parts_.connect_faults.IsIsolatedFault(suspicion.next_hop_name) ||
+  // A throttled address gets its witness later than ten seconds after a refusal.
+  const bool was_refuted = suspicion.test.trial_bytes_min == 0 &&
+                           parts_.successes.Last({.host = suspicion.scope.RecordName()}) >
+                               suspicion.since - suspicion.test.interval;
+  if (was_refuted || parts_.connect_faults.IsIsolatedFault(suspicion.next_hop_name) ||
       !parts_.connect_faults.State().lost_path.empty())
     delay += kOwnFaultDelay;
   if (age >= delay || suspicion.is_proven)

@@ -30,8 +30,11 @@ std::optional<AttemptReport> AttemptJudge::Prepare(AttemptTask& task,
                                                    const queue::MessageView& message) {
   if (task.tests_first_hop || trials_.IsTrial(task.attempt_id)) return std::nullopt;
   const queue::rows::UnitRow& unit = message.units[task.unit].row;
+  const auto is_suspected = [](const queue::rows::RecipientRow& row) {
+    return row.rule() == RuleName(OutcomeRule::kSuspectedFault);
+  };
   const absl::Time suspected_until =
-      task.last_rule == RuleName(OutcomeRule::kSuspectedFault)
+      std::ranges::any_of(unit.recipients(), is_suspected)
           ? refusals_.SuspectedUntil(task, absl::FromUnixMicros(unit.last_started_us()))
           : absl::InfinitePast();
   return unproven_.Prepare(task, unit, IsExpired(task, message, parts_.clock.Now()),
