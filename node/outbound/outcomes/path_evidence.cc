@@ -49,7 +49,11 @@ int WeightAsEvidence(const smtp::RecipientOutcome& one) {
 
 bool IsLeftToOtherChecks(const PathView& view, const AttemptTask& task,
                          const smtp::RecipientOutcome& one) {
-  if (one.phase == smtp::Phase::kAuth || PathFailureOf(one, task)) return true;
+  // ConnectFaultMonitor does not hear of a failure that counts as throttling.
+  const queue::ThrottleVerdict* const throttling = task.throttling();
+  const bool is_throttled = view.kind == HopKind::kMx && one.phase >= smtp::Phase::kMail &&
+                            throttling && throttling->wait && !throttling->may_be_path_failure;
+  if (one.phase == smtp::Phase::kAuth || (PathFailureOf(one, task) && !is_throttled)) return true;
   // WideRefusals pauses the addresses of a pool one by one.
   if (view.path.pooled && IsAboutAddress(one)) return true;
   // Another address of the same account would only evade its rate limit.
