@@ -45,7 +45,7 @@ nav:
       - guides/providers/sendgrid.md
       - Outbound TLS and DNS: guides/outbound-tls-dns.md
       - DKIM: guides/dkim.md
-      - SPF, DKIM and DMARC check: guides/domain-check.md
+      - SPF, DKIM, DMARC and MX check: guides/domain-check.md
   - Bulk mail:
       - Mailings: guides/mailings.md
       - Templates: guides/templates.md

@@ -201,6 +201,11 @@ void AdminServices::AddMetrics() {
 }
 
 void AdminServices::Start(BulkServices& bulk) {
+  readiness_ = node_.shutdown.Make<Readiness>(
+      StopPhase::kJobs,
+      Readiness::Parts{node_.env(), settings_, *node_.records, node_.relay->tables(),
+                       state_.outages, node_.relay->queues().runner(), node_.domains->checks(),
+                       node_.room.gate()});
   const AdminParts parts{node_.env(),
                          *node_.host,
                          *node_.cluster,
@@ -221,6 +226,8 @@ void AdminServices::Start(BulkServices& bulk) {
                          [this] {
                            std::vector<Problem> all = state_.outages.FirstProblems();
                            for (Problem& one : node_.domains->acme().Problems())
+                             all.push_back(std::move(one));
+                           for (Problem& one : readiness_->Problems())
                              all.push_back(std::move(one));
                            return all;
                          },
@@ -251,12 +258,13 @@ void AdminServices::Start(BulkServices& bulk) {
 void AdminServices::AddDoctor() {
   doctor_ = node_.shutdown.Make<Doctor>(
       StopPhase::kJobs,
-      Doctor::Parts{
-          node_.env(), settings_, *status_, node_.relay->queues(), node_.certificates,
-          DomainServiceParts{*node_.records, node_.domains->keys(), node_.domains->checks()},
-          [this] { node_.check_policy_file(); }, [this] { return node_.domains->acme().Status(); },
-          [this](absl::Duration timeout) { return overview_->Look(0, timeout); }, node_.room,
-          node_.process.config_file});
+      Doctor::Parts{node_.env(), settings_, *status_, node_.relay->queues(), node_.certificates,
+                    DomainServiceParts{*node_.records, node_.domains->keys(),
+                                       node_.domains->checks(), *readiness_},
+                    [this] { node_.check_policy_file(); },
+                    [this] { return node_.domains->acme().Status(); },
+                    [this](absl::Duration timeout) { return overview_->Look(0, timeout); },
+                    node_.room, node_.process.config_file});
   services_.push_back(MakeDoctorService(*doctor_));
 }
 
@@ -340,7 +348,8 @@ void AdminServices::AddServices() {
                          node_.history.rejections()},
                         &services_);
   services_.push_back(MakeDebugService({node_.env(), node_.watches}, node_.room.gate()));
-  for (auto& service : node_.domains->Services()) services_.push_back(std::move(service));
+  for (auto& service : node_.domains->Services(*readiness_))
+    services_.push_back(std::move(service));
   services_.push_back(MakeKeptService(
       {node_.env(), *node_.relay, state_, *node_.host, *node_.store, FreshRowsOf(node_.env())}));
   services_.push_back(MakeOverviewService(*overview_, clock_));

@@ -22,6 +22,7 @@
 #include "node/admin/maintenance/nightly_backup.h"
 #include "node/admin/maintenance/scrubber.h"
 #include "node/admin/overview/overview_cache.h"
+#include "node/backup_mx/readiness/readiness.h"
 #include "node/bulk_services.h"
 #include "node/http/api_server/api_server.h"
 #include "node/http/monitor/dashboard_auth.h"
@@ -79,6 +80,7 @@ class AdminServices {
   std::unique_ptr<ThreadContext> questions_context_;
   std::unique_ptr<ThreadContext> member_context_;
   std::unique_ptr<ThreadContext> maintain_context_;
+  std::unique_ptr<Readiness> readiness_;
   std::unique_ptr<NodeStatus> status_;
   std::unique_ptr<QueueHandlers> queue_;
   std::unique_ptr<Doctor> doctor_;

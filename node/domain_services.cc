@@ -77,10 +77,10 @@ void DomainServices::AddGauges(MetricRegistry& registry) const {
       [this] { return static_cast<double>(DomainsWithProblems(*parts_.record_store.Current())); });
 }
 
-std::vector<std::unique_ptr<grpc::Service>> DomainServices::Services() {
+std::vector<std::unique_ptr<grpc::Service>> DomainServices::Services(Readiness& readiness) {
   std::vector<std::unique_ptr<grpc::Service>> services;
   services.push_back(MakeDkimService({parts_.record_store, keys_, parts_.clock}));
-  services.push_back(MakeDomainService({parts_.record_store, keys_, checks_}));
+  services.push_back(MakeDomainService({parts_.record_store, keys_, checks_, readiness}));
   services.push_back(MakeTlsService({stored_certificates_, identities_, parts_.clock}));
   services.push_back(MakeAcmeService({parts_, acme_, parts_.record_store, stored_certificates_}));
   return services;

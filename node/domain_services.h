@@ -34,6 +34,8 @@ class Service;
 
 namespace holdfast::node {
 
+class Readiness;
+
 class DomainServices {
  public:
   struct Parts : NodeEnv {
@@ -52,7 +54,7 @@ class DomainServices {
   DkimWatch& keys() { return keys_; }
   DomainWatch& checks() { return checks_; }
   // The gRPC services for the admin socket.
-  std::vector<std::unique_ptr<grpc::Service>> Services();
+  std::vector<std::unique_ptr<grpc::Service>> Services(Readiness& readiness);
   void Stop();
 
  private:

@@ -101,6 +101,7 @@ struct Problem {
     kClientAtLimit,
     kDkimRecord,
     kDomainCheck,
+    kDomainNotReady,
     kCertificateExpires,
     kAcmeFails,
     kEventsSetAside,

@@ -473,6 +473,15 @@ groups:
             Most primaries of {{ $labels.job }} fail at once. Check its network and DNS; the contacts were not told.
           runbook_url: file:///usr/share/doc/holdfast/docs/guides/primary-outages.md#a-primary-is-down
 
+      - alert: HoldfastDomainsNotReady
+        expr: max by (job) (holdfast_readiness_problems) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Hosted domains of {{ $labels.job }} have failed the readiness check. Run `holdfast overview`.
+          runbook_url: file:///usr/share/doc/holdfast/docs/guides/domain-check.md#hosted-domains
+
       - alert: HoldfastPrimaryPaused
         expr: max by (job, primary) (holdfast_primary_paused_domains) > 0
         labels:

@@ -305,6 +305,9 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
     "most primaries fail together": (primary_down(20).put("holdfast_primaries_network_suspected", 1), [
         Alert("HoldfastPrimariesFailTogether", CRITICAL,
               "Most primaries of holdfast fail at once. Check its network and DNS; the contacts were not told.")]),
+    "hosted domains are not ready": (World().put("holdfast_readiness_problems", 2), [
+        Alert("HoldfastDomainsNotReady", WARNING,
+              "Hosted domains of holdfast have failed the readiness check. Run `holdfast overview`.")]),
     "a primary has returned empty": (primary_down(20).put("holdfast_primary_paused_domains", 7, None, **PRIMARY), [
         Alert("HoldfastPrimaryPaused", CRITICAL,
               "The primary [mail.example] refuses known recipients. Paused domains: 7.", PRIMARY)]),

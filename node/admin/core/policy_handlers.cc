@@ -53,6 +53,7 @@ void FillPolicySummary(const PolicySettings& policy, admin::PolicySummary* out) 
       policy.trusted_networks, [](const Network& one) { return !IsLoopback(one.base); });
   out->set_accepts_remote_mail(trusts_others || !policy.clients.empty() ||
                                !policy.relay_domains.empty());
+  out->set_filters_incoming_mail(policy.inbound_checks || policy.blocklists || policy.milters);
 }
 
 // Adds a new policy's problems to `response`, and returns its text in the form to replicate.

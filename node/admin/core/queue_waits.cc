@@ -15,6 +15,7 @@
 #include "node/admin/core/queue_handlers.h"
 #include "node/admin/explain/delay_reasons.h"
 #include "node/admin/explain/delivery_pace.h"
+#include "node/admin/explain/outage_waits.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/limits/route_selector.h"
 #include "node/replication/control/pauses.h"
@@ -165,7 +166,7 @@ MessageWaits QueueHandlers::WaitsOf(const AdminCall& call, GroupId group,
                                     std::span<const queue::MessageView> messages) const {
   const std::optional<raft::GroupStatus> status = parts_.groups.Status(group);
   const bool leads = status && status->leading;
-  const MessageWaits logins = leads ? MessageWaits() : LoginWaitsOf(parts_, messages);
+  MessageWaits logins = leads ? MessageWaits() : LoginWaitsOf(parts_, messages);
   std::vector<queue::QueueId> ids;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const auto is_in_stream = [](const queue::MessageView& view) {
@@ -174,9 +175,12 @@ MessageWaits QueueHandlers::WaitsOf(const AdminCall& call, GroupId group,
   const bool by_mailer = logins.by_mailer || DependsOnMailer(*policy, parts_.clock.Now()) ||
                          std::any_of(messages.begin(), messages.end(), is_in_stream);
   std::map<std::string, WaitingMail> mail;
+  OutageWaits outages(parts_.queues.outage_status(), policy);
   for (const queue::MessageView& view : messages) {
     if (!view.next_attempt) continue;
     ids.push_back(view.queue_id);
+    if (const WaitText* const outage = outages.Of(view.first_open_destination))
+      logins.outages.emplace(view.first_open_destination, *outage);
     for (const queue::UnitView& unit : view.units) {
       if (unit.ended || mail.size() >= kDestinationsMax) continue;
       WaitingMail& one = mail[WaitName(view, unit.row.destination(), by_mailer)];
@@ -208,9 +212,11 @@ absl::Status QueueHandlers::TellWaits(const AdminCall& call,
                                       admin::QueueSummaryResponse* response) const {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const RefusedLoginMap logins = ClusterLogins(parts_, *policy);
+  OutageWaits outages(parts_.queues.outage_status(), policy);
   for (admin::QueueSummaryRow& row : *response->mutable_rows()) {
     const std::optional<WaitText> wait = LoginWait(logins, policy->RouteFor(row.destination()));
     if (wait) TellWait(*wait, &row);
+    if (const WaitText* const outage = outages.Of(row.destination())) TellWait(*outage, &row);
   }
   std::map<std::string, ReadyMail> ready;
   for (const raft::GroupStatus& status : parts_.groups.Statuses()) {
@@ -237,7 +243,9 @@ absl::Status QueueHandlers::TellWaits(const AdminCall& call,
   if (!waits) return absl::OkStatus();
   for (admin::QueueSummaryRow& row : *response->mutable_rows()) {
     const auto found = waits->find(row.destination());
-    if (found != waits->end()) TellWait(found->second, &row);
+    if (found == waits->end()) continue;
+    if (outages.Of(row.destination()) == nullptr || !YieldsToOutage(found->second.delay))
+      TellWait(found->second, &row);
   }
   return absl::OkStatus();
 }

@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "node/admin/core/admin_views.h"
+#include "node/admin/explain/outage_waits.h"
 #include "queue/state/sender_domain.h"
 
 namespace holdfast::node {
@@ -40,6 +41,21 @@ void SetWaitTarget(const WaitText& wait, Row* row) {
   if (wait.until) SetTimestamp(*wait.until, row->mutable_waits_until());
 }
 
+void TellOwnDelay(const queue::MessageView& view, const MessageWaits& known, absl::Time now,
+                  admin::QueueEntry* entry) {
+  std::optional<absl::Time> next;
+  for (const queue::UnitView& unit : view.units) {
+    if (unit.ended || unit.row.held() || unit.row.has_intent()) continue;
+    const absl::Time due = absl::FromUnixMicros(unit.row.due_us());
+    const WaitText* const wait = WaitOf(view, unit.row.destination(), due, known, now);
+    next = std::min(next.value_or(absl::InfiniteFuture()), NextOf(wait, due));
+    if (wait == nullptr || !entry->state_reason().empty()) continue;
+    entry->set_state_reason(wait->text);
+    *entry->mutable_delay() = wait->delay;
+  }
+  if (next) SetTimestamp(*next, entry->mutable_next_attempt());
+}
+
 }  // namespace
 
 std::string WaitName(const queue::MessageView& view, std::string_view destination, bool by_mailer) {
@@ -52,18 +68,17 @@ std::string WaitName(const queue::MessageView& view, std::string_view destinatio
 
 void TellWait(const queue::MessageView& view, const MessageWaits& known, absl::Time now,
               admin::QueueEntry* entry) {
-  if (!known.messages.contains(view.queue_id)) return TellLocalDelay(view, known, now, entry);
-  std::optional<absl::Time> next;
-  for (const queue::UnitView& unit : view.units) {
-    if (unit.ended || unit.row.held() || unit.row.has_intent()) continue;
-    const absl::Time due = absl::FromUnixMicros(unit.row.due_us());
-    const WaitText* const wait = WaitOf(view, unit.row.destination(), due, known, now);
-    next = std::min(next.value_or(absl::InfiniteFuture()), NextOf(wait, due));
-    if (wait == nullptr || !entry->state_reason().empty()) continue;
-    entry->set_state_reason(wait->text);
-    *entry->mutable_delay() = wait->delay;
+  if (known.messages.contains(view.queue_id)) {
+    TellOwnDelay(view, known, now, entry);
+  } else {
+    TellLocalDelay(view, known, now, entry);
   }
-  if (next) SetTimestamp(*next, entry->mutable_next_attempt());
+  const auto outage = known.outages.find(view.first_open_destination);
+  if (outage == known.outages.end() || !view.next_attempt || !YieldsToOutage(entry->delay()) ||
+      entry->state() == admin::HELD || entry->state() == admin::IN_DOUBT)
+    return;
+  entry->set_state_reason(outage->second.text);
+  *entry->mutable_delay() = outage->second.delay;
 }
 
 void TellWait(const queue::MessageView& view, const MessageWaits& known, absl::Time now,

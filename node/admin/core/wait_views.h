@@ -25,6 +25,7 @@ struct MessageWaits {
   Waits waits;  // By WaitName().
   // For a group that another node leads: what delays such mail here, and so probably there.
   Waits local_waits;
+  Waits outages;           // By destination. Any node knows them.
   bool by_mailer = false;  // The route may depend on the sender or user.
 };
 

@@ -11,6 +11,7 @@
 #include "node/admin/core/problem_kinds.h"
 #include "node/admin/explain/route_question.h"
 #include "node/admin/overview/cluster_summary.h"
+#include "node/backup_mx/readiness/readiness.h"
 #include "node/common/https_client.h"
 #include "node/outbound/suppression/token_keys.h"
 #include "node/replication/control/hosted_domains.h"
@@ -168,6 +169,9 @@ absl::Status Doctor::CheckState(Diagnosis* out) const {
   for (const Problem& one : parts_.status.SharedProblems()) {
     // These have checks of their own.
     if (one.kind == Problem::kAcmeFails || one.kind == Problem::kDomainCheck) continue;
+    if (one.kind == Problem::kDomainNotReady &&
+        parts_.policy.Current()->hosted_domains()->size() <= Readiness::kBatchSize)
+      continue;
     const Verdict verdict =
         TraitsOf(one.kind).mood == admin::TROUBLE ? Verdict::kFail : Verdict::kWarn;
     if (out->findings().size() < kReportedFindingsMax)
@@ -213,6 +217,26 @@ void Doctor::CheckDomains(const AdminCall& call, Diagnosis* out) const {
             format("{} of {} domains were checked", total - left.size(), total),
             {}},
            "holdfast domain check --all --problems");
+}
+
+// Of many domains it checks the first ones. CheckState() has the daily check's result for all.
+void Doctor::CheckHostedDomains(const AdminCall& call, Diagnosis* out) const {
+  std::vector<std::string> domains = parts_.domains.readiness.HostedNames();
+  const size_t total = domains.size();
+  const bool few = total <= Readiness::kBatchSize;
+  if (!few) {
+    domains.resize(Readiness::kBatchSize);
+    out->Add("cluster",
+             {Verdict::kUnknown,
+              "state",
+              format("{} of {} hosted domains were checked", domains.size(), total),
+              {}},
+             "holdfast domain check --all --problems");
+  }
+  const auto reports = parts_.domains.readiness.Check(domains, call.actor, /*after_change=*/false);
+  if (!reports.ok()) return;  // The node is stopping.
+  for (const ReadinessReport& one : *reports)
+    DiagnoseDomain({one.domain, {one.findings.begin(), one.findings.end()}}, few, out);
 }
 
 void Doctor::ProbeLinks(const std::vector<MemberFacts>& members, Diagnosis* out) {
@@ -336,6 +360,7 @@ absl::Status Doctor::Diagnose(const AdminCall& call, const admin::DiagnoseReques
   }
   Diagnosis checked;
   Probe(destination, &checked);
+  CheckHostedDomains(call, &checked);
   CheckDomains(call, &checked);
   // These come last, because the checks above update the warnings.
   Diagnosis all;

@@ -5,7 +5,7 @@
 //
 // The overview never waits for the network: it shows what follows from status heartbeats, and the
 // problems that the last probes found, which every node keeps in memory. The control group's leader
-// repeats the probes, except those of domains (see DomainWatch) and next hops.
+// repeats the probes, except those of domains (see DomainWatch and Readiness) and next hops.
 //
 // Threads:  thread-safe. Diagnose() blocks; AddTo() does not.
 // Lifetime: everything in Parts outlives Stop(). It outlives the transport's Stop().
@@ -73,6 +73,7 @@ class Doctor {
   void CheckLogins(Diagnosis* out) const;
   absl::Status CheckState(Diagnosis* out) const;
   void CheckDomains(const AdminCall& call, Diagnosis* out) const;
+  void CheckHostedDomains(const AdminCall& call, Diagnosis* out) const;
   // Has all nodes inspected, checks names and links, and shares the problems with all nodes.
   // `destination`: empty if no next hop is to be tested.
   void Probe(const std::string& destination, Diagnosis* out);

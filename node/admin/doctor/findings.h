@@ -16,6 +16,7 @@
 #include "node/common/problem.h"
 #include "node/config/settings.h"
 #include "node/config/stream_settings.h"
+#include "node/outbound/delivery/port_probe.h"
 #include "node/replication/env/node_health.h"
 #include "node/security/domains/domain_notes.h"
 #include "proto/acme.pb.h"
@@ -88,10 +89,6 @@ void DiagnoseBackup(uint64_t node_id, const BackupHealth& backup, absl::Time now
 void DiagnoseStartingLimit(const queue::LimitKey& key, const queue::DestinationLimits& limits,
                            Diagnosis* out);
 
-struct PortProbe {
-  SocketAddress address;
-  std::string error;  // Empty: connected.
-};
 // Where clients connect to the member: a wildcard stands for the addresses of its host name.
 std::vector<PortProbe> PortsToProbe(const MemberFacts& member, smtp::DnsNotes& dns);
 void DiagnosePorts(uint64_t node_id, uint64_t from_node_id, const std::vector<PortProbe>& probes,

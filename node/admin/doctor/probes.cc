@@ -3,10 +3,6 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/ip/tcp.hpp>
-#include <chrono>
-#include <deque>
 #include <memory>
 
 #include "base/check.h"
@@ -14,7 +10,6 @@
 namespace holdfast::node {
 namespace {
 
-constexpr std::chrono::seconds kConnectTimeout(4);
 constexpr int kHandshakeRoundsMax = 32;
 
 absl::Time TimeOfAsn1(const ASN1_TIME* time) {
@@ -24,24 +19,6 @@ absl::Time TimeOfAsn1(const ASN1_TIME* time) {
 }
 
 }  // namespace
-
-void ConnectTo(std::vector<PortProbe>* probes) {
-  for (PortProbe& probe : *probes) probe.error = "no answer";
-  try {
-    boost::asio::io_context context;
-    std::deque<boost::asio::ip::tcp::socket> sockets;
-    for (PortProbe& probe : *probes) {
-      sockets.emplace_back(context).async_connect(
-          {boost::asio::ip::make_address(probe.address.ip), probe.address.port},
-          [&probe](const boost::system::error_code& error) {
-            probe.error = error ? error.message() : "";
-          });
-    }
-    context.run_for(kConnectTimeout);
-  } catch (const boost::system::system_error& error) {  // No file descriptor is left.
-    for (PortProbe& probe : *probes) probe.error = error.code().message();
-  }
-}
 
 std::optional<ObservedCertificate> PresentedBy(const smtp::TlsContext& server,
                                                const std::string& name) {

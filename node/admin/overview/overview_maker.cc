@@ -266,11 +266,15 @@ void OverviewMaker::SummarizeHosted(absl::Time now, std::vector<DestinationFacts
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   if (policy->hosted_domains()->empty()) return;
   const OutageStatus& outages = parts_.outages;
-  const std::vector<PrimarySummary> primaries = outages.Primaries();
+  std::vector<PrimarySummary> primaries = outages.Primaries();
+  for (PrimarySummary& one : primaries) {
+    if (one.state == "up" && !one.was_reached && parts_.level.Has(Feature::kPrimaryFaults))
+      one.state = "not contacted yet";
+  }
   SummarizePrimaries(primaries, outages.SuspectsNetwork(), now, response);
   std::set<std::string_view> down;
   for (const PrimarySummary& one : primaries) {
-    if (one.down_since) down.insert(one.primary);
+    if (HasConcern(one)) down.insert(one.primary);
   }
   for (DestinationFacts& one : *destinations) {
     const HostedDomain* const domain = policy->Hosted(one.name);

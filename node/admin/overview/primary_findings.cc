@@ -24,8 +24,9 @@ admin::Mood MoodOfPrimary(const PrimarySummary& one, absl::Time now) {
   if (IsPausedByGuard(one) || (one.down_since && (expires_soon || one.domains_over_quota > 0))) {
     return admin::TROUBLE;
   }
+  const bool is_up = one.state == "up" || (one.state == "returning" && one.waiting.messages == 0);
   const bool is_well =
-      one.state == "up" && one.domains_paused + one.domains_refused + one.domains_over_quota == 0;
+      is_up && one.domains_paused + one.domains_refused + one.domains_over_quota == 0;
   return is_well ? admin::WELL : admin::ATTENTION;
 }
 
@@ -46,16 +47,17 @@ void FillPrimary(const PrimarySummary& one, absl::Time now, admin::PrimarySummar
 void AddConcernOfPrimary(const PrimarySummary& one, absl::Time now,
                          admin::OverviewResponse* response) {
   std::string text =
-      format("the primary of {} is {}; {} queued", FormatCount(one.domains, "domain"), one.state,
-             FormatCount(one.waiting.messages, "message"));
+      one.outage ? one.outage->TextWithReason()
+                 : format("the primary of {} is {}; {} queued", FormatCount(one.domains, "domain"),
+                          one.state, FormatCount(one.waiting.messages, "message"));
   if (one.first_expiry && *one.first_expiry > now) {
-    text += format(", the first expires in {}", FormatAge(*one.first_expiry - now));
+    text += format("; the first expires in {}", FormatAge(*one.first_expiry - now));
   }
   if (one.domains_over_quota > 0) {
     text += format("; {} over quota", FormatCount(one.domains_over_quota, "domain"));
   }
   const std::string& reason = IsPausedByGuard(one) ? one.paused_reason : one.last_error;
-  if (!reason.empty()) text += ": " + reason;
+  if (!one.outage && !reason.empty()) text += ": " + reason;
   admin::Concern& concern = AddConcern(
       {Problem::kPrimaryDown, one.primary, text, IsPausedByGuard(one) ? one.resume : ListDown()},
       response);
@@ -63,7 +65,9 @@ void AddConcernOfPrimary(const PrimarySummary& one, absl::Time now,
   concern.set_advice(IsPausedByGuard(one)
                          ? "Check that the primary has its mailboxes, then resume delivery."
                          : "Delivery resumes automatically when the primary answers.");
-  if (one.down_since) SetTimestamp(*one.down_since, concern.mutable_since());
+  const std::optional<absl::Time> since = one.outage ? one.outage->since : one.down_since;
+  if (since) SetTimestamp(*since, concern.mutable_since());
+  if (one.outage) concern.set_detail(one.outage->Text());
 }
 
 void AddConcernOfPrimaries(admin::Mood mood, std::string subject, std::string text,
@@ -75,6 +79,10 @@ void AddConcernOfPrimaries(admin::Mood mood, std::string subject, std::string te
 }
 
 }  // namespace
+
+bool HasConcern(const PrimarySummary& one) {
+  return one.down_since || (one.outage && one.waiting.messages > 0);
+}
 
 void SummarizePrimaries(const std::vector<PrimarySummary>& primaries, bool suspects_network,
                         absl::Time now, admin::OverviewResponse* response) {
@@ -92,26 +100,26 @@ void SummarizePrimaries(const std::vector<PrimarySummary>& primaries, bool suspe
   });
   admin::HostedSummary& hosted = *response->mutable_hosted();
   hosted.set_primaries_total(static_cast<uint32_t>(primaries.size()));
+  size_t concerns = 0;
   uint64_t more_messages = 0;
   for (const PrimarySummary* const one : ranked) {
     hosted.set_domains(hosted.domains() + one->domains);
     if (static_cast<size_t>(hosted.primaries_size()) < kPrimariesListedMax) {
       FillPrimary(*one, now, hosted.add_primaries());
     }
-    if (!one->down_since) continue;
-    hosted.set_primaries_down(hosted.primaries_down() + 1);
-    if (hosted.primaries_down() <= kPrimaryConcernsMax) {
+    if (one->down_since) hosted.set_primaries_down(hosted.primaries_down() + 1);
+    if (!HasConcern(*one)) continue;
+    if (++concerns <= kPrimaryConcernsMax) {
       AddConcernOfPrimary(*one, now, response);
     } else {
       more_messages += one->waiting.messages;
     }
   }
-  if (hosted.primaries_down() <= kPrimaryConcernsMax) return;
-  AddConcernOfPrimaries(
-      admin::ATTENTION, "more primaries",
-      format("{} more down; {} queued", hosted.primaries_down() - kPrimaryConcernsMax,
-             FormatCount(more_messages, "message")),
-      response);
+  if (concerns <= kPrimaryConcernsMax) return;
+  AddConcernOfPrimaries(admin::ATTENTION, "more primaries",
+                        format("{} more accept no mail; {} queued", concerns - kPrimaryConcernsMax,
+                               FormatCount(more_messages, "message")),
+                        response);
 }
 
 }  // namespace holdfast::node

@@ -17,6 +17,9 @@ namespace holdfast::node {
 
 inline constexpr size_t kPrimariesListedMax = 20;
 
+// Whether it is down, or is unreachable while mail waits. Its domains then need no concerns.
+bool HasConcern(const PrimarySummary& one);
+
 // `primaries` and `suspects_network` are as from OutageStatus. Adds nothing without primaries.
 // Leaves `first_expiry_domain` to the caller.
 void SummarizePrimaries(const std::vector<PrimarySummary>& primaries, bool suspects_network,

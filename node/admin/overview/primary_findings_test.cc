@@ -49,7 +49,7 @@ TEST_F(PrimaryFindingsTest, AnOutageIsCriticalWhenMailExpiresSoon) {
   EXPECT_EQ(response.concerns(0).mood(), admin::TROUBLE);
   EXPECT_EQ(response.concerns(0).subject(), "[mx2.test]:25");
   EXPECT_EQ(response.concerns(0).text(),
-            "the primary of 3 domains is down; 1,200 messages queued, the first expires in 1 h 30 "
+            "the primary of 3 domains is down; 1,200 messages queued; the first expires in 1 h 30 "
             "min: connection refused");
   EXPECT_EQ(response.concerns(1).mood(), admin::ATTENTION);
   EXPECT_EQ(response.hosted().primaries(0).down_since().seconds(), 1'800'000'000 - 3 * 3600);
@@ -73,7 +73,7 @@ TEST_F(PrimaryFindingsTest, ManyPrimariesAreCountedButNotAllListed) {
   EXPECT_EQ(response.hosted().primaries_down(), 8u);
   EXPECT_EQ(response.hosted().primaries_size(), 20);
   ASSERT_EQ(response.concerns_size(), 6);
-  EXPECT_EQ(response.concerns(5).text(), "3 more down; 3,600 messages queued");
+  EXPECT_EQ(response.concerns(5).text(), "3 more accept no mail; 3,600 messages queued");
 }
 
 TEST_F(PrimaryFindingsTest, TheDomainsOfAPrimaryThatIsDownHaveNoConcernsOfTheirOwn) {

@@ -71,6 +71,20 @@ void RankConcerns(admin::OverviewResponse* response) {
   response->set_mood(concerns[0].mood());
   std::string subject = concerns[0].subject();
   const admin::ConcernTarget& target = concerns[0].target();
+  const int more = concerns.size() - 1;
+  if (target.kind() == admin::ConcernTarget::PRIMARY) {
+    // The suspicion of the network has no description, and comes before the outages that cause it.
+    const auto outage = std::ranges::find_if(concerns, [](const admin::Concern& one) {
+      return one.target().kind() == admin::ConcernTarget::PRIMARY && !one.detail().empty();
+    });
+    if (outage == concerns.begin() || (target.name().empty() && outage != concerns.end())) {
+      const std::string others = more == 0 ? ""
+                                           : format(" There {} {}.", more == 1 ? "is" : "are",
+                                                    FormatCount(more, "more problem"));
+      return response->set_headline(
+          format("{}{} {}", Sentence(outage->detail()), others, response->headline()));
+    }
+  }
   if (target.kind() == admin::ConcernTarget::SECRET && !target.name().empty())
     subject.insert(0, "the secret ");
   for (const admin::PrimarySummary& one : response->hosted().primaries()) {
@@ -78,7 +92,6 @@ void RankConcerns(admin::OverviewResponse* response) {
       subject = "the primary of " + one.first_domain();
     }
   }
-  const int more = concerns.size() - 1;
   response->set_headline(format("{} Needs attention: {}{}.", response->headline(), subject,
                                 more == 0 ? "" : format(" and {} more", more)));
 }

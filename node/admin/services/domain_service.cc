@@ -1,12 +1,14 @@
 #include "node/admin/services/domain_service.h"
 
 #include <algorithm>
+#include <iterator>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
+#include "node/backup_mx/readiness/readiness.h"
 #include "node/common/error_detail.h"
 #include "node/objects/dkim_checks.h"
 #include "node/security/dkim/dkim_publish.h"
@@ -40,6 +42,16 @@ void Fill(const Finding& finding, admin::DomainFinding* out) {
   for (const DnsRecord& record : finding.publish) *out->add_publish() = DomainRecordOf(record);
 }
 
+void AddReadiness(const ReadinessReport& readiness, DomainReport* report) {
+  for (Finding& one : report->findings) {
+    // Only an existing record tells which other servers send the domain's mail.
+    if (one.subject == "SPF" && !one.publish.empty() && !one.publish.front().replaces)
+      one.text += ". If the primary sends mail too, add its addresses to the record";
+  }
+  report->findings.insert(report->findings.begin(), readiness.findings.begin(),
+                          readiness.findings.end());
+}
+
 class DomainService final : public AdminMethods<admin::Domains> {
  public:
   explicit DomainService(const DomainServiceParts& parts) : parts_(parts) {}
@@ -59,26 +71,46 @@ class DomainService final : public AdminMethods<admin::Domains> {
       const bool is_new = std::find(domains.begin(), domains.end(), domain) == domains.end();
       if (is_new) domains.push_back(std::move(domain));
     }
-    if (domains.empty()) {
-      domains = parts_.watch.Sending();
-      std::erase_if(domains, [&](const std::string& one) { return one <= request.after(); });
-      if (domains.size() > kPerPage) {
-        domains.resize(kPerPage);
-        response->set_next(domains.back());
-      }
-    } else {
-      InspectDomainKeys(parts_, domains, call);
+    const bool is_named = !domains.empty();
+    if (!is_named && !request.readiness_only()) domains = NextPage(request, response);
+    if (is_named && !request.readiness_only()) InspectDomainKeys(parts_, domains, call);
+    std::vector<ReadinessReport> hosted;
+    if (is_named || request.include_hosted()) {
+      HOLDFAST_ASSIGN_OR_RETURN(
+          hosted, parts_.readiness.Check(domains, call.actor, request.readiness_only()));
     }
-    if (domains.empty()) return absl::OkStatus();
-    HOLDFAST_ASSIGN_OR_RETURN(const DomainReports reports, parts_.watch.Check(domains, call.actor));
-    for (const DomainReport& report : reports.domains) {
+    DomainReports reports;
+    if (request.readiness_only()) {
+      for (const ReadinessReport& one : hosted) reports.domains.push_back({one.domain, {}});
+    } else if (!domains.empty()) {
+      HOLDFAST_ASSIGN_OR_RETURN(reports, parts_.watch.Check(domains, call.actor));
+    }
+    for (DomainReport& report : reports.domains) {
       admin::DomainReport& one = *response->add_domains();
+      const auto found = std::ranges::find(hosted, report.domain, &ReadinessReport::domain);
+      if (found != hosted.end()) AddReadiness(*found, &report);
+      one.set_hosted(found != hosted.end());
       one.set_domain(report.domain);
       one.set_verdict(std::string(ToString(WorstOf(report.findings))));
       for (const Finding& finding : report.findings) Fill(finding, one.add_findings());
     }
     for (const Finding& finding : reports.nodes) Fill(finding, response->add_nodes());
     return absl::OkStatus();
+  }
+
+  std::vector<std::string> NextPage(const admin::DomainCheckRequest& request,
+                                    admin::DomainCheckResponse* response) const {
+    const std::vector<std::string> sending = parts_.watch.Sending();
+    std::vector<std::string> hosted;
+    if (request.include_hosted()) hosted = parts_.readiness.HostedNames();
+    std::vector<std::string> domains;
+    std::ranges::set_union(sending, hosted, std::back_inserter(domains));
+    std::erase_if(domains, [&](const std::string& one) { return one <= request.after(); });
+    if (domains.size() > kPerPage) {
+      domains.resize(kPerPage);
+      response->set_next(domains.back());
+    }
+    return domains;
   }
 
   const DomainServiceParts parts_;

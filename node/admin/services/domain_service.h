@@ -1,5 +1,5 @@
 // node/admin/services/domain_service.h
-// The admin service that checks the DNS records of sender domains (proto/domains.proto).
+// The admin service that checks sending domains and hosted domains (proto/domains.proto).
 // Threads:  called on gRPC's threads, which wait here. Lifetime: everything in Parts outlives it.
 // Limits:   DomainWatch::kDomainsMax in one call.
 #pragma once
@@ -20,10 +20,13 @@ class Service;
 
 namespace holdfast::node {
 
+class Readiness;
+
 struct DomainServiceParts {
   RecordStore& records;
   DkimWatch& dkim;
   DomainWatch& watch;
+  Readiness& readiness;
 };
 
 admin::DomainRecord DomainRecordOf(const DnsRecord& record);

@@ -244,7 +244,11 @@ absl::Status ExplainService::WhyHere(const AdminCall& call, const admin::WhyRequ
     AddOutcomeRule(recipient, &one);
     if (!own.empty()) {
       AddLine("now", own, advice, &one);
-    } else if (!shown.message().state_reason().empty() && wait.text.empty()) {
+    } else if (!wait.delay.outage().empty()) {
+      AddLine("now", format("attempt {} follows the primary's return", recipient.attempts() + 1),
+              "", &one);
+    } else if (!shown.message().state_reason().empty() && wait.text.empty() &&
+               shown.message().delay().outage().empty()) {
       AddLine("now", shown.message().state_reason(), "", &one);
     } else if (recipient.has_next_attempt()) {
       const absl::Time next = absl::FromUnixSeconds(recipient.next_attempt().seconds());

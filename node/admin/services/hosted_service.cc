@@ -47,11 +47,15 @@ void FillHostedProfile(const DomainProfile& profile, admin::HostedProfile* out) 
   out->set_unverified_per_hour_max(profile.unverified_per_hour_max);
 }
 
+bool AcceptsEveryAddress(const HostedDomain& domain, const admin::HostedDomainState& state) {
+  return !state.has_recipient_list() && state.aliases() == 0 &&
+         domain.profile->verify == RecipientVerification::kListOnly;
+}
+
 std::vector<std::string> HostedNotes(const PolicySnapshot& policy, const HostedDomain& domain,
                                      admin::HostedDomainState& state) {
   std::vector<std::string> notes;
-  if (!state.has_recipient_list() && state.aliases() == 0 &&
-      domain.profile->verify == RecipientVerification::kListOnly) {
+  if (AcceptsEveryAddress(domain, state)) {
     AddHostedNote("Every address is accepted.",
                   {"recipients import", {}, {{"domain", domain.name}}},
                   " Run `holdfast recipients import`, or use a profile with verify: ASK_PRIMARY.",
@@ -115,13 +119,31 @@ class HostedService final : public AdminMethods<admin::Hosted> {
   absl::Status Add(const AdminCall& call, const admin::HostedAddRequest& request,
                    admin::HostedChangeResponse* response) {
     HOLDFAST_ASSIGN_OR_RETURN(const HostedCall change, BeginChange(call, request.reason()));
-    return editor_.Add(change, request, response);
+    HOLDFAST_RETURN_IF_ERROR(editor_.Add(change, request, response));
+    if (response->unchanged() == 0) NoteOpenDomain(request.domain(), response);
+    return absl::OkStatus();
   }
 
   absl::Status Load(const AdminCall& call, const admin::HostedLoadRequest& request,
                     admin::HostedChangeResponse* response) {
     HOLDFAST_ASSIGN_OR_RETURN(const HostedCall change, BeginChange(call, request.reason()));
     return editor_.Load(change, request, response);
+  }
+
+  // The default profile verifies no recipient, which its name does not suggest.
+  void NoteOpenDomain(const admin::HostedDomain& given,
+                      admin::HostedChangeResponse* response) const {
+    if (!given.profile().empty() && given.profile() != kDefaultProfile) return;
+    const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+    const absl::StatusOr<const HostedDomain*> domain = FindHostedDomain(*policy, given.domain());
+    admin::HostedDomainState state;
+    if (!domain.ok() || !AddListSizes(**domain, &state).ok() ||
+        !AcceptsEveryAddress(**domain, state))
+      return;
+    response->add_notes(
+        format("every address of {} is accepted, because the profile `default` does not verify "
+               "recipients; use the profile `backup`, or import the recipients",
+               (*domain)->name));
   }
 
   // Changes are validated against this node's copy of the tables, which must be current.
@@ -192,17 +214,24 @@ class HostedService final : public AdminMethods<admin::Hosted> {
                                           : std::min(request.domains_max(), kHostedPageMax));
     const std::shared_ptr<const PolicySnapshot> policy = FreshestPolicy();
     response->set_total(static_cast<uint32_t>(policy->hosted_domains()->size()));
+    std::set<std::string_view> described;
     for (const HostedDomain* domain : policy->hosted_domains()->Sorted()) {
       if (domain->name <= request.after()) continue;
       if (!primary.empty() && domain->primary != primary) continue;
       admin::HostedDomainState state = Summary(*domain);
-      if (request.down() && !state.has_down_since()) continue;
+      const bool is_unreachable = request.unreachable() && state.primary_state() == "unreachable";
+      if (request.down() && !state.has_down_since() && !is_unreachable) continue;
       if (response->domains_size() == page) {
         response->set_next(response->domains(page - 1).settings().domain());
         break;
       }
       HOLDFAST_RETURN_IF_ERROR(AddListSizes(*domain, &state));
       *response->add_domains() = std::move(state);
+      if (!described.insert(domain->primary).second) continue;
+      for (const HostedStateSource* source : parts_.hooks.state_sources()) {
+        const std::string text = source->OutageText(*domain);
+        if (!text.empty()) (*response->mutable_outages())[domain->primary] = text;
+      }
     }
     return absl::OkStatus();
   }

@@ -10,6 +10,7 @@
 #include "base/awaited.h"
 #include "base/text.h"
 #include "node/admin/explain/delivery_pace.h"
+#include "node/admin/explain/outage_waits.h"
 #include "node/admin/explain/reply_explainer.h"
 #include "node/common/error_detail.h"
 #include "node/config/config_values.h"
@@ -282,6 +283,12 @@ absl::Status RouteExplainer::AddLimitLines(const PolicySnapshot& policy,
   *wait = found->wait;
   std::string advice = AdviceFor(*found);
   if (question.on_any_node) AddClusterLimits(parts_, question, response, wait, &advice);
+  OutageWaits outages(parts_.queues.outage_status(), parts_.policy.Current());
+  const WaitText* const outage = outages.Of(question.destination);
+  if (outage != nullptr && YieldsToOutage(wait->delay)) {
+    *wait = *outage;
+    advice = outage->advice;
+  }
   AddLine("waits", wait->text, advice, response, wait->until);
   return absl::OkStatus();
 }

@@ -19,7 +19,8 @@ std::optional<smtp::Reply> PrimaryLimits::Refusal(uint64_t bytes, bool utf8_addr
 std::string PrimaryLimits::Text() const {
   std::string text = "Refused in the SMTP session: ";
   if (message_bytes_max != 0) {
-    text += format("messages over {} bytes{}", message_bytes_max, smtputf8 ? "." : ", and ");
+    text += format("messages over {} bytes ({:.1f} MiB){}", message_bytes_max,
+                   static_cast<double>(message_bytes_max) / (1 << 20), smtputf8 ? "." : ", and ");
   }
   if (!smtputf8) text += "addresses that need SMTPUTF8.";
   return text;

@@ -250,6 +250,9 @@ void OutageCoordinator::ProbeOffers(const PrimaryIndex& index) {
     if (std::ranges::all_of(primary.domains, is_paused)) continue;
     Probe(primary, {},
           [](PrimaryMonitor& monitor, const PrimaryProbeReport& report, absl::Time at) {
+            // A primary without ESMTP or working TLS shows no limits, but it has been reached.
+            if (!report.offers && report.ready && !WasEverReached(monitor.state()))
+              return monitor.OnOffers({}, at);
             if (!report.offers) return monitor.OnOffersUnavailable(at);
             monitor.OnOffers({report.offers->size_bytes_max.value_or(0), report.offers->smtputf8},
                              at);

@@ -54,11 +54,20 @@ struct CoordinatedCluster {
       }
     });
   }
-  void FailToReach(OutageCoordinator& coordinator, const std::string& name) {
+  void FailToReach(OutageCoordinator& coordinator, const std::string& name,
+                   const std::string& error = "no answer") {
     const absl::Time now = tables.clock.Now();
     status.SetWaiting(name, {1, 1000, 1, now});
     coordinator.OnOutcome(*policy.Current()->Hosted(name),
-                          {DeferralKind::kUnreachable, name, "u", now, now, "refused"});
+                          {DeferralKind::kUnreachable, name, "u", now, now, error});
+  }
+  // The first probes get the primaries' offers.
+  void ReachAll(OutageCoordinator& coordinator) {
+    tables.level.Agree(LevelOf(Feature::kPrimaryFaults));
+    answers = true;
+    Run(coordinator, absl::Seconds(1));
+    Run(coordinator, absl::Seconds(1));
+    answers = false;
   }
   void Run(OutageCoordinator& coordinator, absl::Duration time) {
     tables.clock.Advance(time);
@@ -67,6 +76,7 @@ struct CoordinatedCluster {
     apply.RunAll();
   }
 
+  bool answers = false;
   FakeTables tables;
   NoticeQueue queues;
   ManualContext apply;
@@ -75,8 +85,10 @@ struct CoordinatedCluster {
   OutageStatus status{policy, registry};
   const OutageParts parts{
       TestEnv(queues, apply, policy, tables.clock, "relay.test", 12, tables.level), tables.store,
-      status, [](const PrimaryProbeTask&, const std::function<void(PrimaryProbeReport)>& done) {
-        done({});
+      status, [this](const PrimaryProbeTask&, const std::function<void(PrimaryProbeReport)>& done) {
+        PrimaryProbeReport report;
+        if (answers) report.offers.emplace();
+        done(report);
       }};
   OutageRows rows;
   TableWatch watch;
@@ -130,6 +142,7 @@ TEST(OutageCoordinatorTest, WhenMostPrimariesFailOnlyTheOperatorIsTold) {
   CoordinatedCluster cluster;
   OutageCoordinator coordinator(cluster.parts, cluster.rows);
   coordinator.SetLeading(true);
+  cluster.ReachAll(coordinator);
   cluster.FailToReach(coordinator, "d120.test");
   cluster.Run(coordinator, absl::Seconds(1));
   EXPECT_FALSE(cluster.status.SuspectsNetwork());
@@ -143,6 +156,23 @@ TEST(OutageCoordinatorTest, WhenMostPrimariesFailOnlyTheOperatorIsTold) {
   cluster.status.NoteDelivery(cluster.tables.clock.Now());
   for (int step = 0; step < 10; ++step) cluster.Run(coordinator, absl::Minutes(1));
   EXPECT_EQ(cluster.queues.received.size(), 2U) << "a delivery refutes the suspicion";
+}
+
+TEST(OutageCoordinatorTest, OnlyPrimariesThatWorkedAndAreSilentSuggestANetworkFault) {
+  const auto suspects = [](bool has_worked, const std::string& error) {
+    CoordinatedCluster cluster;
+    OutageCoordinator coordinator(cluster.parts, cluster.rows);
+    coordinator.SetLeading(true);
+    if (has_worked) cluster.ReachAll(coordinator);
+    for (const char* name : {"d120.test", "d121.test"})
+      cluster.FailToReach(coordinator, name, error);
+    cluster.Run(coordinator, absl::Seconds(1));
+    return cluster.status.SuspectsNetwork();
+  };
+  EXPECT_TRUE(suspects(true, "connect to 192.0.2.120:25: no answer within 30 s"));
+  EXPECT_FALSE(suspects(false, "connect to 192.0.2.120:25: no answer within 30 s"));
+  EXPECT_FALSE(suspects(true, "connect to 192.0.2.120:25: Connection refused"));
+  EXPECT_FALSE(suspects(true, "421 Shutting down"));
 }
 
 TEST(OutageCoordinatorTest, ALearnedLimitHoldsForOnePrimaryAndOneDay) {

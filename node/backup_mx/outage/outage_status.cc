@@ -34,6 +34,12 @@ bool IsOverQuota(const HostedDomain& domain, const QueuedMail& waiting) {
   return waiting.bytes > domain.profile->queue_bytes_max;
 }
 
+// A refused connection or an SMTP reply has come through the network.
+bool IsSilent(const PrimaryState& state) {
+  return state.phase == PrimaryPhase::kFailing && smtp::RecordedReply(state.last_error).code == 0 &&
+         state.last_error.find("Connection refused") == std::string::npos;
+}
+
 }  // namespace
 
 QueuedMail& QueuedMail::operator+=(const QueuedMail& other) {
@@ -147,6 +153,28 @@ bool OutageStatus::IsDistrusted(const HostedDomain& domain) const {
   return !IsPrimaryTrusted(*StateOf(domain.primary), domain.name, FailedAt(domain.primary));
 }
 
+std::optional<PrimaryOutage> OutageStatus::OutageOf(const std::string& primary) const {
+  const std::shared_ptr<const PrimaryState> state = StateOf(primary);
+  if (state->phase != PrimaryPhase::kFailing || state->paused()) return std::nullopt;
+  PrimaryOutage outage{.primary = primary, .is_down = state->down(), .reason = state->last_error};
+  const absl::Time since = state->down() ? state->down_since : state->stalled_since;
+  if (since != kNotYet) outage.since = since;
+  const std::shared_ptr<const PrimaryIndex> index = Index();
+  if (const PrimaryDomains* const found = index->Find(primary)) {
+    for (const HostedDomain* one : found->domains) outage.messages += WaitingOf(one->name).messages;
+  }
+  return outage;
+}
+
+std::string OutageStatus::OutageText(const HostedDomain& domain) const {
+  const std::optional<PrimaryOutage> outage = OutageOf(domain.primary);
+  return outage ? outage->TextWithReason() : "";
+}
+
+bool WasEverReached(const PrimaryState& state) {
+  return state.offers_at != kNotYet || state.returned_at != kNotYet;
+}
+
 std::vector<PrimarySummary> OutageStatus::Primaries() const {
   const std::shared_ptr<const PrimaryIndex> index = Index();
   std::vector<PrimarySummary> summaries;
@@ -155,6 +183,8 @@ std::vector<PrimarySummary> OutageStatus::Primaries() const {
     PrimarySummary& summary = summaries.emplace_back();
     summary.primary = name;
     summary.state = state->Word();
+    summary.outage = OutageOf(name);
+    summary.was_reached = WasEverReached(*state);
     if (state->down()) summary.down_since = state->down_since;
     if (state->stalled_since != kNotYet) summary.last_error = state->last_error;
     if (summary.last_error.empty() && !state->faults.empty()) {
@@ -206,6 +236,7 @@ std::vector<Problem> OutageStatus::FirstProblems() const {
   std::vector<Problem> problems;
   for (const PrimaryProblem& one : Problems()) {
     if (StateOf(one.primary)->paused()) continue;  // The pause has its own warning.
+    if (one.is_outage && OutageOf(one.primary)) continue;
     problems.push_back({Problem::kPrimaryDown,
                         one.primary,
                         format("the primary {} {}{} since {}: {}", one.primary,
@@ -215,11 +246,14 @@ std::vector<Problem> OutageStatus::FirstProblems() const {
                         {"hosted list", {}, {{"down"}}}});
   }
   const std::shared_ptr<const PrimaryIndex> index = Index();
+  ptrdiff_t down = 0;
   for (const auto& [name, primary] : index->primaries) {
-    const std::shared_ptr<const PrimaryState> state = StateOf(name);
-    if (state->Word() != "unreachable") continue;
-    problems.push_back({Problem::kPrimaryDown, name,
-                        format("the primary {} is unreachable: {}", name, state->last_error)});
+    const std::optional<PrimaryOutage> outage = OutageOf(name);
+    if (!outage) continue;
+    const Remedy remedy = outage->is_down ? Remedy{"hosted list", {}, {{"down"}}}
+                                          : Remedy{"hosted show", {primary.domains.front()->name}};
+    problems.insert(outage->is_down ? problems.begin() + down++ : problems.end(),
+                    {Problem::kPrimaryDown, name, outage->TextWithReason(), remedy});
   }
   if (const size_t total = problems.size(); total > kPrimaryWarningsMax + 1) {
     problems.resize(kPrimaryWarningsMax);
@@ -247,14 +281,16 @@ bool OutageStatus::SuspectsNetwork() const {
   MutexLock lock(mutex_);
   // One whose contacts were told failed earlier, on its own.
   size_t failing = 0;
+  size_t never_reached = 0;  // Its name may be misspelt.
   absl::Time latest = kNotYet;
   for (const auto& [name, state] : states_) {
-    if (state->phase != PrimaryPhase::kFailing || state->told_down) continue;
+    if (state->phase == PrimaryPhase::kFailing && !WasEverReached(*state)) ++never_reached;
+    if (!IsSilent(*state) || !WasEverReached(*state) || state->told_down) continue;
     ++failing;
     latest = std::max(latest, state->stalled_since);
   }
   if (delivered_at_ > latest) return false;
-  return failing >= kFailingPrimariesMin && 2 * failing > index->primaries.size();
+  return failing >= kFailingPrimariesMin && 2 * failing + never_reached > index->primaries.size();
 }
 
 std::optional<smtp::Reply> OutageStatus::CheckQuota(const HostedDomain& domain) const {
@@ -275,8 +311,9 @@ void OutageStatus::Summarize(const HostedDomain& domain, admin::HostedDomainStat
     if (state->phase != PrimaryPhase::kFailing) out->set_primary_state("refusing");
     SetOutageTimestamp(fault->since, out->mutable_down_since());
   }
-  out->set_primary_not_reached(out->primary_state() == "up" && state->offers_at == kNotYet &&
-                               state->returned_at == kNotYet);
+  if (out->primary_state() == "unreachable" && state->stalled_since != kNotYet)
+    SetOutageTimestamp(state->stalled_since, out->mutable_unreachable_since());
+  out->set_primary_not_reached(out->primary_state() == "up" && !WasEverReached(*state));
   const QueuedMail waiting = WaitingOf(domain.name);
   out->set_waiting_messages(waiting.messages);
   out->set_waiting_bytes(waiting.bytes);
@@ -294,14 +331,20 @@ void OutageStatus::Describe(const HostedDomain& domain, absl::Time /*deadline*/,
     AddHostedNote(
         format("Delivery is paused since {}. Repair the primary.", OutageTimeText(pause->since)),
         resume, " To resume at once, run: " + resume.Command(), out, notes);
-  } else if (state->phase == PrimaryPhase::kFailing) {
-    notes->push_back(format("The primary does not accept mail: {}", state->last_error));
+    out->set_problem(notes->back());
+  } else if (const std::optional<PrimaryOutage> outage = OutageOf(domain.primary)) {
+    out->set_problem(notes->emplace_back("T" + outage->TextWithReason().substr(1)));
   } else if (const PrimaryFault* const fault = state->FaultFor(domain.name)) {
-    notes->push_back(format("Mail waits because {}", fault->reason));
+    out->set_problem(notes->emplace_back(format("Mail waits because {}", fault->reason)));
   } else if (IsDistrusted(domain)) {
     notes->push_back(
         "The primary has returned. Its refusals count as temporary until it accepts recipients of "
         "this domain.");
+  } else if (state->phase == PrimaryPhase::kReturning) {
+    notes->push_back(
+        format("The primary has returned. Until {}, a refused recipient gets a second "
+               "attempt before it bounces.",
+               OutageTimeText(state->guard_until)));
   }
   if (const PrimaryLimits limits = EffectiveLimits(*domain.profile, LearnedLimits(domain));
       limits != PrimaryLimits()) {

@@ -27,6 +27,7 @@
 #include "base/status.h"
 #include "node/backup_mx/hosted/hosted_hooks.h"
 #include "node/backup_mx/outage/bounce_streaks.h"
+#include "node/backup_mx/outage/primary_outage.h"
 #include "node/backup_mx/outage/primary_state.h"
 #include "node/common/metrics.h"
 #include "node/common/problem.h"
@@ -64,7 +65,12 @@ struct PrimarySummary {
   // Set if the guard has paused the whole primary.
   std::string paused_reason;
   Remedy resume;
+  std::optional<PrimaryOutage> outage;
+  bool was_reached = true;  // WasEverReached().
 };
+
+// Whether the primary has ever answered. From Feature::kPrimaryFaults on, each one is probed.
+bool WasEverReached(const PrimaryState& state);
 
 // An outage or a PrimaryFault. Pauses are not among them, because they have records.
 struct PrimaryProblem {
@@ -109,8 +115,11 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
   std::vector<PrimaryProblem> Problems() const;
   // For `holdfast status`: the first problems and unreachable primaries.
   std::vector<Problem> FirstProblems() const;
-  // Whether most primaries fail at once and no mail has been delivered since, so that the cause is
-  // probably this cluster's network.
+  // Set while the primary is unreachable or down, and not paused. It then takes time in proportion
+  // to the number of its domains.
+  std::optional<PrimaryOutage> OutageOf(const std::string& primary) const;
+  // Whether most primaries that have worked stop answering at once and no mail has been delivered
+  // since, so that the cause is probably this cluster's network.
   bool SuspectsNetwork() const;
 
   // Never nullptr.
@@ -123,6 +132,7 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
   std::optional<smtp::Reply> CheckQuota(const HostedDomain& domain) const override;
   PrimaryLimits LearnedLimits(const HostedDomain& domain) const override;
   void Summarize(const HostedDomain& domain, admin::HostedDomainState* state) override;
+  std::string OutageText(const HostedDomain& domain) const override;
   void Describe(const HostedDomain& domain, absl::Time deadline, admin::HostedDomainState* state,
                 std::vector<std::string>* notes) override;
 

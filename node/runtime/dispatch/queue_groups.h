@@ -130,6 +130,7 @@ class QueueGroups final : public IntentRecorder {
   // Thread-safe.
   const ProviderAuthGate& logins() const { return logins_; }
   const RefusalReports& refusals() const { return *refusals_; }
+  const OutageStatus* outage_status() const { return parts_.outages; }  // May be null.
   ConnectFaultMonitor& connect_faults() { return connect_faults_; }
   Pools& pools() { return *pools_; }
   // Thread-safe. Announces the pool addresses that this node holds, and its use of receivers.

@@ -88,7 +88,7 @@ struct DomainFacts {
   std::string smarthost;
   // The text at MtaStsUrl(), or the fetch error. Absent if it has not been fetched.
   std::optional<absl::StatusOr<std::string>> mta_sts_policy;
-  bool sends = true;  // False: it is only a return domain, which needs neither DKIM nor DMARC.
+  bool sends = true;  // False: a return domain or a hosted one, which needs no DKIM or DMARC.
   std::vector<ReturnDomainFacts> return_domains;  // Those that the domain's mail may use.
 };
 

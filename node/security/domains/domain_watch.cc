@@ -92,7 +92,10 @@ DomainFacts FactsOf(const std::string& domain, bool known_sender, const RecordSn
   facts.keys = KeysInUse(DomainKeys(records, facts.signer));
   const RouteSettings& route = policy.RouteFor(kBigReceiver, "postmaster@" + domain);
   if (route.kind != NextHopKind::kMx) facts.smarthost = route.host;
-  facts.sends = known_sender || ReturnDomainsOf(domain, false, records, policy.settings()).empty();
+  // The mail of a hosted domain leaves from its primary, which advice about SPF would omit.
+  const bool only_receives = (policy.Hosted(domain) != nullptr && facts.keys.empty()) ||
+                             !ReturnDomainsOf(domain, false, records, policy.settings()).empty();
+  facts.sends = known_sender || !only_receives;
   facts.return_domains = ReturnDomainsOf(domain, facts.sends, records, policy.settings());
   return facts;
 }
@@ -170,8 +173,9 @@ absl::StatusOr<DomainReports> DomainWatch::Look(const std::vector<std::string>& 
     const bool sends = domain == from || std::ranges::binary_search(senders, domain);
     facts.push_back(FactsOf(domain, sends, *records, *policy));
   }
-  const bool direct = std::any_of(facts.begin(), facts.end(),
-                                  [](const DomainFacts& one) { return one.smarthost.empty(); });
+  const bool direct = std::ranges::any_of(facts, [](const DomainFacts& one) {
+    return one.smarthost.empty() && (one.sends || !one.return_domains.empty());
+  });
   DomainReports reports;
   const bool finished = Resolve([&](smtp::DnsNotes& notes) {
     do {

@@ -9,6 +9,7 @@
 #include "node/lists/list_loss.h"
 #include "ops/cli/commands/commands.h"
 #include "ops/cli/commands/list_input.h"
+#include "ops/cli/core/diagnosis.h"
 #include "ops/cli/core/session.h"
 #include "ops/cli/output/table_print.h"
 
@@ -32,6 +33,19 @@ void PrintHostedNotes(Session& session, const admin::HostedChangeResponse& respo
   for (const std::string& note : response.notes()) session.err() << "note: " << Shown(note) << '\n';
 }
 
+// On the error stream, so that the output and the exit code are those of the change.
+void PrintReadiness(Session& session, const std::string& domain) {
+  session.out() << std::flush;
+  for (const admin::DomainReport& report : CheckReadiness(session, {domain})) {
+    PrintDomainFindings(report.findings(), /*problems=*/false, session.err());
+    if (report.verdict() == "ok") continue;
+    session.err() << format("warning: {} {}; to check it again, run `holdfast domain check {}`\n",
+                            Shown(report.domain()),
+                            report.verdict() == "fail" ? "is not ready" : "may not be ready",
+                            Shown(report.domain()));
+  }
+}
+
 void AddHostedAdd(CLI::App* hosted, Session& session) {
   CLI::App* const verb =
       hosted->add_subcommand("add", "Accept mail for a domain and deliver it to its primary");
@@ -44,20 +58,27 @@ void AddHostedAdd(CLI::App* hosted, Session& session) {
       "--force,--replace", [request] { request->set_replace(true); },
       "replace all settings of a domain that is already hosted; its lists are kept");
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
+  const auto no_check = std::make_shared<bool>(false);
+  verb->add_flag("--no-check", *no_check,
+                 "do not check the MX records, the MX ports and the primary");
   verb->footer(
+      "Afterwards the domain is checked as by `holdfast domain check`. A failure is only a "
+      "warning.\n"
       "Examples:\n"
       "  holdfast hosted add example.com --primary '[mail.example.com]' --profile backup\n"
       "  holdfast hosted add example.com --primary '[192.0.2.25]' --contact it@example.org "
       "--force");
-  session.OnChange(verb, [&session, request] {
+  session.OnChange(verb, [&session, request, no_check] {
     admin::HostedChangeResponse response;
     if (!session.Call(&HostedStub::HostedAdd, *request, &response)) return;
-    if (!ReportListChange(session, response)) return;
-    PrintHostedNotes(session, response);
-    session.out() << format("{} {}\n", Shown(request->domain().domain()),
-                            response.added() > 0     ? "was added"
-                            : response.changed() > 0 ? "was changed"
-                                                     : "is unchanged");
+    if (ReportListChange(session, response)) {
+      PrintHostedNotes(session, response);
+      session.out() << format("{} {}\n", Shown(request->domain().domain()),
+                              response.added() > 0     ? "was added"
+                              : response.changed() > 0 ? "was changed"
+                                                       : "is unchanged");
+    }
+    if (!*no_check) PrintReadiness(session, request->domain().domain());
   });
 }
 
@@ -281,6 +302,7 @@ void AddHostedLoad(const CLI::App& app, CLI::App* hosted, Session& session) {
 
 std::string HostedStateText(const admin::HostedDomainState& state) {
   std::string text = state.primary_state().empty() ? "-" : state.primary_state();
+  if (text == "returning" && state.waiting_messages() == 0) text = "up";
   if (state.primary_not_reached()) text = "not contacted yet";
   if (state.over_quota()) text += ", over quota";
   return text;
@@ -302,28 +324,15 @@ void PrintHostedDomains(Session& session, const admin::HostedListResponse& all, 
                {"STATE"}});
   for (const admin::HostedDomainState& one : all.domains()) {
     const std::string listed = one.has_recipient_list() ? CountText(one.recipients()) : "no list";
+    const auto& since = one.has_down_since() ? one.down_since() : one.unreachable_since();
     table.AddRow({Shown(one.settings().domain()), CellText(one.settings().primary(), 40),
-                  down ? TimeText(one.down_since()) : Shown(one.settings().profile()),
+                  down ? TimeText(since) : Shown(one.settings().profile()),
                   down ? TimeText(one.first_expiry()) : listed, CountText(one.waiting_messages()),
                   BytesText(one.waiting_bytes()), ReasonText(HostedStateText(one))});
   }
   table.Print(session.out());
-}
-
-// A primary counts as down only after its profile's down_after.
-void MentionUnreachablePrimaries(Session& session, admin::HostedListRequest request) {
-  request.set_down(false);
-  admin::HostedListResponse all;
-  if (!FetchHostedList(session, request, &all)) return;
-  std::map<std::string, uint64_t> waiting;  // By primary.
-  for (const admin::HostedDomainState& one : all.domains()) {
-    if (one.primary_state() != "unreachable") continue;
-    waiting[one.settings().primary()] += one.waiting_messages();
-  }
-  for (const auto& [primary, messages] : waiting) {
-    session.out() << format("{} is unreachable, with {} waiting, but does not count as down yet\n",
-                            Shown(primary), CountOf(messages, "message"));
-  }
+  const std::map<std::string, std::string> outages(all.outages().begin(), all.outages().end());
+  for (const auto& [primary, text] : outages) session.out() << Shown(text) << "\n";
 }
 
 void AddHostedList(CLI::App* hosted, Session& session) {
@@ -332,15 +341,17 @@ void AddHostedList(CLI::App* hosted, Session& session) {
   const auto request = std::make_shared<admin::HostedListRequest>();
   verb->add_flag_callback(
       "--down", [request] { request->set_down(true); },
-      "only domains whose primary is down: since when, and when the first message expires");
+      "only domains whose primary is down: since when, and when the first message expires; the "
+      "table also has those whose primary is unreachable");
   verb->add_option("--primary", *request->mutable_primary(), "only domains with this primary");
   verb->footer("Examples:\n  holdfast hosted list\n  holdfast hosted list --down");
   session.OnRun(verb, [&session, request] {
     admin::HostedListResponse all;
+    // A script may take any entry for an alarm, which a brief failure must not raise.
+    request->set_unreachable(!session.json());
     if (!FetchHostedList(session, *request, &all)) return;
     if (session.json()) return session.PrintJson(all);
     PrintHostedDomains(session, all, request->down());
-    if (request->down()) MentionUnreachablePrimaries(session, *request);
   });
 }
 

@@ -283,6 +283,8 @@ class Setup {
          !AddBackupDomains(steps_, all, adds_domains_ ? given_ : SetupAnswers())) ||
         !services_.Enable(request_.config(), in_effect, awaits_start) || request_.dry_run)
       return;
+    if (all.role == "backup-mx" || !given_.domains.empty())
+      CheckBackupDomains(steps_, given_.domains.empty() ? all.domains : given_.domains);
     RunTests(FactsOf(awaits_start ? member_.RanWith() : in_effect).value_or(NodeFacts()));
     if (!services_.options().empty())
       steps_.Say("Next", "`holdfast doctor` checks DNS and all nodes");

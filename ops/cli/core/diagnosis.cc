@@ -8,12 +8,15 @@
 #include "base/text.h"
 #include "ops/cli/output/table_print.h"
 #include "proto/doctor.grpc.pb.h"
+#include "proto/domains.grpc.pb.h"
 
 namespace holdfast::cli {
 namespace {
 
 // Lookups and connections that time out add up.
 constexpr double kDoctorSeconds = 600;
+constexpr double kReadinessSeconds = 90;
+constexpr size_t kReadinessDomainsMax = 100;
 constexpr size_t kDoctorTextMax = 4096;  // Holds a DKIM record.
 
 void PrintDiagnosis(const admin::DiagnoseResponse& response, const MemberNames& names,
@@ -32,8 +35,8 @@ void PrintDiagnosis(const admin::DiagnoseResponse& response, const MemberNames& 
                     Shown(one.command()));
     }
     for (const admin::DomainRecord& record : one.publish()) {
-      std::string line = format("{}. IN {} {}{}", record.name(), record.type(), record.zone_value(),
-                                record.replaces() ? "  ; replaces the existing record" : "");
+      std::string line =
+          ZoneLine(record) + (record.replaces() ? "  ; replaces the existing record" : "");
       if (std::ranges::count(records, line) == 0) records.push_back(std::move(line));
     }
   }
@@ -71,6 +74,49 @@ void PrintDoctorProblems(Session& session) {
   own.options().output = "table";
   out << "running `holdfast doctor --problems`" << std::endl;
   RunDoctor({}, /*problems=*/true, own);
+}
+
+std::vector<admin::DomainReport> CheckReadiness(Session& session,
+                                                const std::vector<std::string>& domains) {
+  if (domains.empty()) return {};
+  admin::DomainCheckRequest request;
+  request.set_readiness_only(true);
+  for (size_t i = 0; i < std::min(domains.size(), kReadinessDomainsMax); ++i)
+    request.add_domains(domains[i]);
+  Session own = session;
+  if (!own.options().timeout_is_given) own.AllowSeconds(kReadinessSeconds);
+  admin::DomainCheckResponse response;
+  const grpc::Status status = own.Ask(&admin::Domains::Stub::DomainCheck, request, &response);
+  session.RenewDefaultTimeout();
+  std::vector<admin::DomainReport> reports(response.domains().begin(), response.domains().end());
+  // An older node has checked them as sending domains.
+  std::erase_if(reports, [](const admin::DomainReport& one) { return !one.hosted(); });
+  if (status.ok()) return reports;
+  admin::DomainReport& report = reports.emplace_back();
+  report.set_domain(domains.front());
+  report.set_verdict("unknown");
+  admin::DomainFinding& finding = *report.add_findings();
+  finding.set_verdict("unknown");
+  finding.set_subject("check");
+  finding.set_text("it did not finish: " + status.error_message());
+  return reports;
+}
+
+void PrintDomainFindings(const google::protobuf::RepeatedPtrField<admin::DomainFinding>& findings,
+                         bool problems, std::ostream& out) {
+  for (const admin::DomainFinding& one : findings) {
+    if (problems && one.verdict() == "ok") continue;
+    out << format("{:<6} {:<8} {}\n", VerdictMark(one.verdict()), one.subject(),
+                  Shown(one.text(), kDoctorTextMax));
+    for (const admin::DomainRecord& record : one.publish()) {
+      out << format("{:<15} {}  {}\n", "", record.replaces() ? "publish instead" : "publish",
+                    Shown(ZoneLine(record), kDoctorTextMax));
+    }
+  }
+}
+
+std::string ZoneLine(const admin::DomainRecord& record) {
+  return format("{}. IN {} {}", record.name(), record.type(), record.zone_value());
 }
 
 std::string_view VerdictMark(std::string_view verdict) {

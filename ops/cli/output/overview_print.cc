@@ -94,7 +94,8 @@ void PrintPrimaries(const admin::HostedSummary& hosted, std::ostream& out) {
         HasTime(one.first_expiry())
             ? format("{} {}", TimeText(one.first_expiry()), Shown(one.first_expiry_domain()))
             : "-";
-    table.AddRow({one.primary(), one.state(), CountText(one.domains()),
+    const bool has_returned = one.state() == "returning" && one.waiting_messages() == 0;
+    table.AddRow({one.primary(), has_returned ? "up" : one.state(), CountText(one.domains()),
                   HasTime(one.down_since()) ? TimeText(one.down_since()) : "-",
                   CountText(one.waiting_messages()), BytesText(one.waiting_bytes()), expiry,
                   PrimaryRemarks(one)});

@@ -18,6 +18,7 @@
 #include "node/config/config_reader.h"
 #include "node/config/listen_check.h"
 #include "node/config/saved_settings.h"
+#include "ops/cli/core/diagnosis.h"
 #include "ops/cli/output/table_print.h"
 #include "ops/cli/setup/grow_plan.h"
 #include "ops/cli/setup/host_names.h"
@@ -341,6 +342,22 @@ bool AddBackupDomains(Steps& steps, const SetupAnswers& answers, const SetupAnsw
                                answers.next_hop.empty() ? "its MX hosts" : settings.primary()));
   }
   return true;
+}
+
+void CheckBackupDomains(Steps& steps, const std::vector<std::string>& domains) {
+  for (const admin::DomainReport& report : CheckReadiness(steps.session(), domains)) {
+    for (const admin::DomainFinding& one : report.findings()) {
+      steps.Say("Readiness",
+                format("{} {} {}: {}", VerdictMark(one.verdict()), report.domain(), one.subject(),
+                       one.text()),
+                one.verdict() == "ok");
+      for (const admin::DomainRecord& record : one.publish())
+        steps.Say(record.replaces() ? "Publish instead" : "Publish", ZoneLine(record),
+                  /*ok=*/false);
+    }
+    if (report.verdict() != "ok")
+      steps.Say("Next", format("`holdfast domain check {}` checks it again", report.domain()));
+  }
 }
 
 void TestOutbound(Steps& steps, const std::string& domain) {

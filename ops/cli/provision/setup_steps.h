@@ -66,6 +66,9 @@ bool ApplySetupPolicy(Steps& steps, const admin::PolicyShowResponse& current,
 // changes once a domain is hosted, so that later `holdfast hosted` commands are not reverted.
 bool AddBackupDomains(Steps& steps, const SetupAnswers& answers, const SetupAnswers& given);
 
+// Reports the readiness check of those of `domains` that are hosted. Never fails.
+void CheckBackupDomains(Steps& steps, const std::vector<std::string>& domains);
+
 // Tests outbound SMTP by connecting to the next hop of `domain`, and to no other host.
 void TestOutbound(Steps& steps, const std::string& domain);
 

@@ -50,6 +50,7 @@ recipient_delimiter: "+"
 POLICY = f"""
 mail_name: "relay.{SHOP}"
 keep_subjects: true
+own_hosts: "backup.{SHOP}"
 
 domain_profiles {{ name: "partners" keep_delivered: "7d" down_after: "5s" return_guard: "1s" }}
 streams {{ name: "receipts" default_for: "shop" }}
@@ -160,6 +161,10 @@ class Sample:
         primaries = {domain: self.servers.add_host(f"mail.{domain}") for domain in HOSTED}
         primaries[HOSTED_DOWN] = f"[mail.{HOSTED_DOWN}]:{harness.free_port(self.servers.address)}"
         self.servers.publish(f"mail.{HOSTED_DOWN}", dns_responder.A, self.servers.address)
+        self.servers.publish(f"backup.{SHOP}", dns_responder.A, "127.0.9.2")
+        for domain in primaries:
+            for record in (f"10 mail.{domain}", f"20 backup.{SHOP}"):
+                self.servers.publish(domain, dns_responder.MX, record)
         rows = "".join(f"{domain},{primary},partners,it@{SHOP}\n" for domain, primary in primaries.items())
         self._cli("hosted", "import", "-", "--reason", "backup MX for our partners",
                   text=f"domain,primary,profile,contact\n{rows}")

@@ -53,7 +53,7 @@ def users_accounts_and_webhooks(node):
 
 def hosted_domains_also_in_imports(node):
     run(node, "hosted import - --primary [127.0.0.1]:9", "bücher.test\nother.test\n")
-    run(node, "hosted add bücher.test --primary [127.0.0.1]:10 --force")
+    run(node, "hosted add bücher.test --primary [127.0.0.1]:10 --force --no-check")
     expect_equal(last_changes(node, "BÜCHER.test."), {"primary": ("[127.0.0.1]:9", "[127.0.0.1]:10")}, "the primary")
     run(node, "recipients import -", "a@other.test\n")
     expect_equal([one["verb"] for one in entries(node, "other.test")], ["hosted load", "recipients load"], "entries")

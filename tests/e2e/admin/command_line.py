@@ -276,7 +276,7 @@ def other_irreversible_commands_ask(node, sink):
     expect(": cancelled" in on_terminal(node, "mailing", "cancel", mailing, typed="y")[1], "cancelled")
 
     node.cli("policy", "apply", "-", input_text=policy(node) + 'domain_profiles { name: "k" keep_delivered: "1d" }\n')
-    node.cli("hosted", "add", "kept.test", "--primary", f"[127.0.0.1]:{sink.port}", "--profile", "k")
+    node.cli("hosted", "add", "--no-check", "kept.test", "--primary", f"[127.0.0.1]:{sink.port}", "--profile", "k")
     node.cli("kept", "purge", "--failed", "--removed", "--yes")
     queue_mail(node, "a@kept.test")
     wait_until(lambda: "1 copy" in node.cli("kept", "show").stdout, SECONDS, "a kept copy")

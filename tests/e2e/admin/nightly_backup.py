@@ -41,7 +41,7 @@ def wait_for_backup(node):
 def a_missed_night_is_made_up_once():
     with harness.Node(harness.NodeOptions()) as node, harness.Node(harness.NodeOptions()) as fresh:
         start(node)
-        node.cli("hosted", "add", "shop.example", "--primary", f"[127.0.0.1]:{harness.free_port()}")
+        node.cli("hosted", "add", "--no-check", "shop.example", "--primary", f"[127.0.0.1]:{harness.free_port()}")
         node.terminate()
         folder = node.data / "backups"
         fill(folder)

@@ -86,7 +86,7 @@ class World:
                 client.sendmail("ann@shop.test", recipients, b"From: ann@shop.test\r\n\r\nHello\r\n")
 
     def host_domain(self, people):
-        self.node.cli("hosted", "add", people[0].partition("@")[2], "--primary", self.host.hop)
+        self.node.cli("hosted", "add", "--no-check", people[0].partition("@")[2], "--primary", self.host.hop)
         self.node.cli("recipients", "import", "-", input_text="\n".join(people))
 
     def repair_and_follow(self, kind):

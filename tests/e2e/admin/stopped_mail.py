@@ -200,7 +200,7 @@ def hosted_domains_need_a_public_mx_listener():
             node.start()
         original = node.config.read_text()
         node.start()
-        node.cli("hosted", "add", "shop.test", "--primary", f"[{RECEIVERS}]")
+        node.cli("hosted", "add", "--no-check", "shop.test", "--primary", f"[{RECEIVERS}]")
         expect_equal(of_kind(node, "no_mx_listener"), [], "problems of a trial on loopback")
         restart_with("TRUSTED")
         expect_critical(node, "no_mx_listener", "cluster", "no node has an MX listener, except on loopback")

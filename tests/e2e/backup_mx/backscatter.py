@@ -191,7 +191,7 @@ def world():
                                       ("always.test", postfix.port, "notify"),
                                       ("down.test", harness.free_port(), "default"),
                                       ("brief.test", harness.free_port(), "brief")):
-            at.cli("hosted", "add", domain, "--primary", f"[127.0.0.1]:{port}", "--profile", profile)
+            at.cli("hosted", "add", "--no-check", domain, "--primary", f"[127.0.0.1]:{port}", "--profile", profile)
         for node in made.nodes:
             wait_until(lambda node=node: "brief.test" in node.cli("hosted", "list").stdout, SECONDS, "the domains")
         yield at

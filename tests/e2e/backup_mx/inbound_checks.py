@@ -104,7 +104,7 @@ def lists_block_and_allow_but_never_permit_relaying(world):
 def a_hosted_domain_has_its_own_delimiter(world):
     world.set_policy('domain_profiles { name: "default" recipient_delimiter: "-" }\n'
                      'inbound_checks { name: "internal" recipients: "all@" }')
-    world.node.cli("hosted", "add", "hosted.test", "--primary", f"[127.0.0.1]:{world.sink.port}")
+    world.node.cli("hosted", "add", "--no-check", "hosted.test", "--primary", f"[127.0.0.1]:{world.sink.port}")
     ask(world.node, OK, to="anna-x@hosted.test")
     ask(world.node, f"{DENIED} Access denied", to="all-x@hosted.test")
 

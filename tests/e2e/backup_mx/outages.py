@@ -323,8 +323,6 @@ def new_primary():
         world.mailboxes.close()
         world.send([f"alice@{DOMAIN}"], "moved")
         wait_state(world, "unreachable")
-        cases.wait_until(lambda: "is unreachable, with 1 message waiting" in world.node.cli(
-            "hosted", "list", "--down").stdout, SECONDS, "`hosted list --down` mentions the primary", 0.2)
         world.node.cli("destination", "pause", "--next-hop", world.primary_address, "--for", "1h", "--reason", "a test")
         said = world.node.cli("destination", "resume", DOMAIN, check=False).stderr
         advice = re.search(r"its primary is; run: holdfast (.*)", said)

@@ -136,7 +136,8 @@ def mailboxes_are_not_lost_by_mistake():
 
 def missing_columns_keep_their_values():
     with started_node() as node:
-        node.cli("hosted", "add", "a.test", "--primary", NO_PRIMARY, "--profile", "backup", "--contact", "it@b.test")
+        node.cli("hosted", "add", "--no-check", "a.test", "--primary", NO_PRIMARY, "--profile", "backup",
+                 "--contact", "it@b.test")
         for text, options, row in (
                 ("a.test smtp:[new.invalid]", (), "[new.invalid],backup,it@b.test"),
                 ("a.test OK", (), "[new.invalid],backup,it@b.test"),
@@ -194,7 +195,7 @@ def a_truncated_export_changes_nothing():
 
 def a_replaced_domain_names_what_changed():
     with started_node() as node:
-        add = ("hosted", "add", "a.test", "--primary", NO_PRIMARY)
+        add = ("hosted", "add", "--no-check", "a.test", "--primary", NO_PRIMARY)
         node.cli(*add, "--profile", "backup", "--contact", "it@b.test")
         run = node.cli(*add, "--force")
         expect_said(run, 0, "profile was changed from backup to default", "contact was changed from it@b.test to none")
@@ -285,7 +286,7 @@ def a_relay_domain_is_converted_without_a_refusal():
                        "every node has answered again")
 
         cli = world.nodes[1].cli
-        expect_said(cli("hosted", "add", "a.test", "--primary", "mx", check=False), 1, "hosted convert")
+        expect_said(cli("hosted", "add", "--no-check", "a.test", "--primary", "mx", check=False), 1, "hosted convert")
         expect_refused(cli("hosted", "convert", "a.test", check=False), "ehlo_name", "--force")
         cli("hosted", "convert", "a.test", "--force", "--dry-run")
         expect_equal(world.node.cli_json("hosted", "list")["total"], 0, "domains before the conversion")
@@ -312,7 +313,8 @@ def exports_can_be_loaded_again():
     exchange = ('#TYPE Selected.Mailbox\r\n"Name";"EmailAddresses";"Password"\r\n'
                 '"Jörg";"SMTP:Jörg@bücher.test X500:/o=A/ou=B C smtp:#team@a.test";"hunter2"\r\n')
     with started_node() as node:
-        node.cli("hosted", "add", "a.test", "--primary", "lmtp:[store.invalid]:24", "--contact", "it@other.test")
+        node.cli("hosted", "add", "--no-check", "a.test", "--primary", "lmtp:[store.invalid]:24",
+                 "--contact", "it@other.test")
         host(node, ["bücher.test"])
         file = node.directory / "exchange.csv"
         file.write_bytes(exchange.encode("utf-16"))

@@ -100,7 +100,7 @@ def unclear_refusals():
         for domain, profile, words in (("one.test", "banned", "Sender address rejected"),
                                        ("foreign.test", "asks", "Relay access denied"),
                                        ("tls.test", "tls", "TLS is required")):
-            node.cli("hosted", "add", domain, "--primary", hop, "--profile", profile)
+            node.cli("hosted", "add", "--no-check", domain, "--primary", hop, "--profile", profile)
             cases.wait_until(lambda: words in explanation(node, f"ann@{domain}"), SECONDS,
                              lambda: explanation(node, f"ann@{domain}"), 0.3)
             reply = rcpt(node, f"ann@{domain}")

@@ -45,7 +45,8 @@ def senders_at_their_limit_are_named_and_announced(world: World) -> None:
 
 
 def only_syntax_errors_count_as_such(world: World) -> None:
-    world.node.cli("hosted", "add", "down.test", "--primary", f"[127.0.0.1]:{harness.free_port()}", "--profile", "asks")
+    world.node.cli("hosted", "add", "--no-check", "down.test", "--primary", f"[127.0.0.1]:{harness.free_port()}",
+                   "--profile", "asks")
     with world.smtp(None, source="127.0.0.7") as client:
         client.mail("a@outside.test")
         expect_equal([client.rcpt(f"r{number}@down.test")[0] for number in range(3)], [451] * 3, "unverified")

@@ -44,7 +44,8 @@ def main() -> int:
         with harness.Node(node_options) as node, disks.small_disk(node.data), disks.QuickSink(port):
             try:
                 node.start()
-                node.cli("hosted", "add", disks.DESTINATION, "--primary", f"[127.0.0.1]:{port}", "--profile", "default")
+                node.cli("hosted", "add", "--no-check", disks.DESTINATION, "--primary", f"[127.0.0.1]:{port}",
+                         "--profile", "default")
                 return keep_more_than_fits(node, options.megabytes * 10**6 // disks.MESSAGE_BYTES,
                                            options.megabytes_per_second * 10**6 / disks.MESSAGE_BYTES)
             finally:

@@ -107,7 +107,7 @@ def a_load_survives_the_leader(world):
 def a_snapshot_has_the_tables(world):
     away = next(node for node in world.cluster.nodes if node not in world.cluster.running())
     node = world.cluster.running()[0]
-    node.cli("hosted", "add", "late.example", "--primary", f"[127.0.0.1]:{harness.free_port()}")
+    node.cli("hosted", "add", "--no-check", "late.example", "--primary", f"[127.0.0.1]:{harness.free_port()}")
     for number in range(LARGE_POLICIES):
         node.cli("policy", "apply", "-",
                  input_text=f'mail_name: "v{number}.example"\n{LARGE_POLICY}{harness.policy_text(OPTIONS)}')
@@ -136,7 +136,7 @@ def the_overview_shows_a_primary_that_is_down(world):
     expect(primary["down_since"] < primary["first_expiry"], primary)
     expect(primary["first_expiry_domain"] in ("d7.example", "d3.example"), primary)
     text = second.cli("overview").stdout
-    for words in ("the primary of 1,100 domains is down; 2 messages queued", "FIRST EXPIRY", "hosted list --down"):
+    for words in ("; 2 messages wait, and leave when it returns", "FIRST EXPIRY", "hosted list --down"):
         expect(words in text, f"{words!r} is missing: {text}")
 
 
@@ -169,7 +169,7 @@ def a_backup_has_the_tables(world):
 def a_restore_refuses_a_policy_without_a_domains_profile(world):
     with harness.Node(harness.NodeOptions(policy_extra='domain_profiles { name: "own" }')) as new:
         new.start()
-        new.cli("hosted", "add", "own.example", "--primary", "[192.0.2.1]", "--profile", "own")
+        new.cli("hosted", "add", "--no-check", "own.example", "--primary", "[192.0.2.1]", "--profile", "own")
         refused = new.cli("restore", str(world.backup), "--force", check=False)
         expect(refused.returncode == 1 and "no profile `own`" in refused.stderr, refused.stderr)
         expect_equal((exported(new), new.status()["policy_version"]), ([], "1"), "lists and policy")

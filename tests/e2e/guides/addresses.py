@@ -187,7 +187,7 @@ def the_primary_does_not_verify_an_address_with_its_own_route(world: World) -> N
     with scripted_smtp.Host(answers={"RCPT": lambda _: "550 5.1.1 No such user"}) as primary, \
             scripted_smtp.Host() as helpdesk:
         world.set_policy(COMMON + f'routes {{ destination: "tickets@hosted.example" next_hop: "{helpdesk.hop}" }}')
-        world.node.cli("hosted", "add", "hosted.example", "--primary", primary.hop, "--profile", "backup")
+        world.node.cli("hosted", "add", "--no-check", "hosted.example", "--primary", primary.hop, "--profile", "backup")
         with world.smtp(None, source=UNTRUSTED) as client:
             refused = client.sendmail("a@far.example", ["tickets@hosted.example", "nobody@hosted.example"], "x")
         expect_equal(list(refused), ["nobody@hosted.example"], "refused")

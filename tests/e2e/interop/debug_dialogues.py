@@ -186,7 +186,7 @@ def world():
             nodes.nodes[0].apply_policy(policy_extra=options.policy_extra + (
                 f'routes {{ destination: "provider.test" next_hop: "[127.0.0.1]:{provider.port}" '
                 'login { user: "relay" password_secret: "provider" } }'))
-            nodes.nodes[0].cli("hosted", "add", "hosted.test", "--primary", f"[127.0.0.1]:{sink.port}")
+            nodes.nodes[0].cli("hosted", "add", "--no-check", "hosted.test", "--primary", f"[127.0.0.1]:{sink.port}")
             nodes.nodes[0].cli("recipients", "load", "-", input_text="anna@hosted.test\nbert@hosted.test\n")
             for node in nodes.nodes:
                 wait_until(lambda node=node: "hosted.test" in node.cli("hosted", "list").stdout, SECONDS, "the domain")

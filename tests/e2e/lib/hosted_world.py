@@ -156,8 +156,8 @@ class World:
         return next(node for node in self.nodes if node.process.poll() is None)
 
     def host(self, domain, *flags, primary=None, profile="test"):
-        self.node.cli("hosted", "add", domain, "--primary", primary or self.primary_address, "--profile", profile,
-                      "--replace", *flags)
+        self.node.cli("hosted", "add", "--no-check", domain, "--primary", primary or self.primary_address,
+                      "--profile", profile, "--replace", *flags)
 
     def load_recipients(self, lines, *flags, check=True):
         """Runs `holdfast recipients load` on a file with these lines."""

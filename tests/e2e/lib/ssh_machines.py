@@ -32,7 +32,8 @@ for last; do :; done
 """
 SYSTEMCTL = """#!/bin/sh
 if rm /root/interrupt 2>/dev/null; then kill -9 $PPID; exit 1; fi
-if [ "$1" = restart ]; then kill "$(cat /run/pid)"; flock /run/service true; fi
+case "$1" in restart|stop) kill "$(cat /run/pid)"; flock /run/service true;; esac
+[ "$1" != stop ] || exit 0
 cd /
 HOLDFAST_SUPERVISED=1 setsid -f flock -n /run/service sh -c 'while :; do
   holdfastd --config /etc/holdfast/node.textproto & echo $! > /run/pid; wait $!; [ $? = 75 ] || exit
@@ -48,11 +49,11 @@ def write_script(path: pathlib.Path, text: str) -> None:
 class Site:
     """`home` is the workstation's directory. All machines can read it, with `package` in it."""
 
-    def __init__(self, stack: contextlib.ExitStack):
+    def __init__(self, stack: contextlib.ExitStack, ttl: int = dns_responder.TTL_SECONDS):
         guide_site.make_room()
         self.links = stack.enter_context(netns.Links())
         self.zone: dict[str, dns_responder.Answer] = {}
-        stack.enter_context(dns_responder.Responder(self.zone, netns.HUB, 53))  # gRPC waits for AAAA records.
+        stack.enter_context(dns_responder.Responder(self.zone, netns.HUB, 53, ttl))  # gRPC waits for AAAA records.
         self.home = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/tmp")))
         self.home.chmod(0o755)
         self.package = self.home / "it's a package.deb"

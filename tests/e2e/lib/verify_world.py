@@ -20,7 +20,7 @@ def options(profile="", policy="", probe_interval="1s", **more):
 
 
 def host(nodes, domain, primary):
-    nodes[0].cli("hosted", "add", domain, "--primary", primary, "--profile", "asks")
+    nodes[0].cli("hosted", "add", "--no-check", domain, "--primary", primary, "--profile", "asks")
     for node in nodes[1:]:
         cases.wait_until(lambda node=node: node.cli("hosted", "show", domain, check=False).returncode == 0, SECONDS,
                          f"{domain} on every node")

@@ -84,8 +84,9 @@ export const stories = {
     );
     await user.click("Add");
     await user.sees("Added florist.example.");
-    for (const number of [1, 2, 3])
-      await user.sees(`florist.example. IN MX 20 relay${number}.fernway.example.`);
+    await user.sees(/^no MX record leads to this cluster/);
+    for (const number of [1, 2, 3]) await user.sees(`20 relay${number}.fernway.example`);
+    await user.sees(/accepts postmaster@florist\.example from relay1\S+, relay2\S+, relay3/);
     await user.picture("new hosted domain");
     await user.open("hosted?domain=florist.example");
     await user.click("Remove");

@@ -268,10 +268,8 @@ export const dialogs = {
     await user.open("queue?destination=bakery.example");
     await user.sees(/^(Delayed|Deferred)$/, user.row("jane+late@"));
     await user.click("jane+late@bakery.example");
-    // A node that has restarted since the outage began is not in backoff yet.
-    await user.sees(
-      /(not taking mail at the moment|refused”)\. The \w+ attempt is (not before|due at|made)/,
-    );
+    await user.sees(/primary server is unreachable\. It is sent when that server returns\./);
+    await user.sees(/^The primary \S+ is (down|unreachable) since .* leaves? when it returns\.$/);
     await user.picture("mail for a primary that is down");
     await cluster.cli("queue", "remove", id, "--purge", "--reason", "end of the story");
     await user.open("messages?q=to:@strict.example");

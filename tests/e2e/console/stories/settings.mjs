@@ -175,6 +175,7 @@ export const dialogs = {
 
 export const views = [
   "settings?tab=limits",
+  "settings?tab=receiving",
   "settings?tab=streams",
   "settings?tab=other",
   "settings?tab=ports",

@@ -6,12 +6,11 @@ import { Loaded, Notice } from "@/ui";
 import { type Endpoint, endpointsOf } from "./endpoints";
 
 interface Props {
-  use: "submission" | "mx";
   children: (endpoints: Endpoint[]) => ReactNode;
 }
 
-/** Loads the cluster's listeners for a use, and says what keeps clients from reaching them. */
-export function Listeners({ use, children }: Props) {
+/** Loads the cluster's listeners for submission, and says what keeps clients from reaching them. */
+export function Listeners({ children }: Props) {
   const nameOf = useNodeName();
   // In a new tab, because the dialog may hold a password that is shown only once.
   const setUp = (
@@ -22,9 +21,9 @@ export function Listeners({ use, children }: Props) {
   return (
     <Loaded query={useRead(Admin.method.clusterStatus, {}, { every: 30_000 })}>
       {({ nodes }) => {
-        const all = endpointsOf(nodes, use);
+        const all = endpointsOf(nodes);
         const unheard = nodes.filter(({ version }) => !version).map(({ nodeId }) => nodeId);
-        const obstacle = obstacleOf(all, use);
+        const obstacle = obstacleOf(all);
         return (
           <>
             {all.length > 0 && children(all)}
@@ -50,11 +49,8 @@ export function Listeners({ use, children }: Props) {
   );
 }
 
-function obstacleOf(all: Endpoint[], use: Props["use"]) {
-  if (all.length === 0)
-    return `No node has a port for ${use === "mx" ? "mail from the Internet" : "users"}.`;
-  if (all.every(({ local }) => local))
-    return "The nodes listen only on loopback, so other machines cannot connect.";
-  const misses25 = use === "mx" && !all.some(({ port, proxied }) => port === 25 || proxied);
-  return misses25 && "No node listens on port 25. Forward that port to them.";
+function obstacleOf(all: Endpoint[]) {
+  if (all.length === 0) return "No node has a port for users.";
+  const isLocal = all.every(({ local }) => local);
+  return isLocal && "The nodes listen only on loopback, so other machines cannot connect.";
 }

@@ -10,12 +10,10 @@ const on = (ip: string, port: number, submission = true) => ({
   proxied: false,
   local: ip === "127.0.0.1",
 });
-const ports = (role: "submission" | "mx", ...listeners: ReturnType<typeof on>[]) =>
-  endpointsOf([{ hostname: "mx1.example", storeOnly: false, listeners }], role).map(
-    ({ port }) => port,
-  );
+const ports = (...listeners: ReturnType<typeof on>[]) =>
+  endpointsOf([{ hostname: "mx1.example", storeOnly: false, listeners }]).map(({ port }) => port);
 
-test("each reachable port of a role is named once", () => {
+test("each reachable port for submission is named once", () => {
   const all = [
     on("0.0.0.0", 587),
     on("::", 587),
@@ -24,13 +22,12 @@ test("each reachable port of a role is named once", () => {
     on("::", 25, false),
     on("127.0.0.1", 2525),
   ];
-  assert.deepEqual(ports("submission", ...all), [587, 465]);
-  assert.deepEqual(ports("mx", ...all), [25]);
+  assert.deepEqual(ports(...all), [587, 465]);
 });
 
 test("port 25 and loopback are named if there is nothing better", () => {
-  assert.deepEqual(ports("submission", on("::", 25), on("127.0.0.1", 587)), [25]);
-  assert.deepEqual(ports("submission", on("127.0.0.1", 587)), [587]);
+  assert.deepEqual(ports(on("::", 25), on("127.0.0.1", 587)), [25]);
+  assert.deepEqual(ports(on("127.0.0.1", 587)), [587]);
 });
 
 test("a shared name has only the ports of all nodes", () => {

@@ -25,11 +25,11 @@ export function DelayNotice(props: Props) {
   const { delay } = props;
   const [title, route] = useMayCall(Admin.method.policyApply) ? settingOf(props) : [];
   return (
-    <Notice tone="attention" title={`${causeOf(delay)}.`}>
+    <Notice tone="attention" title={`${delay.outage.replace(/^t/, "T") || causeOf(delay)}.`}>
       <div className="stack tight">
         <Facts
           items={{
-            "Applies to": delay.subject,
+            "Applies to": !delay.outage && delay.subject,
             Setting: delay.setting,
             [isPause(delay) ? "Reason" : "Last failure"]: delay.reason,
             [endOfPause(delay) ? "Ends" : "Next attempt"]: delay.until && <Time at={delay.until} />,

@@ -20,7 +20,8 @@ const CAUSES: Partial<Record<Kind, string>> = {
 };
 
 /** Without a full stop. It omits the subject and the reason, which may concern other people. */
-export function causeOf({ kind, automatic }: Delay): string {
+export function causeOf({ kind, automatic, outage }: Delay): string {
+  if (outage) return "The domain's primary server is unreachable";
   if (automatic) return "Delivery was paused automatically after repeated failures";
   return CAUSES[kind] ?? "Delivery is delayed";
 }

@@ -100,6 +100,18 @@ test("queued mail has its present delay, and no time in the past", () => {
   assert.match(told(Delay_Kind.BACKOFF), /^The receiving server [^@]* not before 1970-01-01 00:10/);
 });
 
+test("mail for a primary leaves on its return, not at the next retry", () => {
+  const status = create(RecipientStatusSchema, {
+    address: "jane@b",
+    nextAttempt: { seconds: 900n },
+  });
+  const delay = create(DelaySchema, { kind: Delay_Kind.BACKOFF, outage: "the primary is down" });
+  assert.match(
+    sentence(deferred, "UTC", { pending: [{ status, delay }], now: 120_000 }),
+    /primary server is unreachable\. It is sent when that server returns\.$/,
+  );
+});
+
 test("a recipient's repeated deferrals are folded", () => {
   assert.deepEqual(
     foldDeferrals(eventsOf(both, "jane@b")).map(

@@ -77,11 +77,12 @@ function outlook({ status, delay }: Pending, moment: Moment, now: number): strin
   if (isPause(delay) && !(end && due > toMs(end) + 1000)) {
     return `${cause}It is sent when ${delay?.automatic ? "a trial delivery succeeds" : "the pause ends"}.`;
   }
+  const last = status.finalAfter ?? status.expires;
+  const limit = last && toMs(last) > now ? ` Attempts continue until ${moment(last)}.` : "";
+  if (delay?.outage) return `${cause}It is sent when that server returns.${limit}`;
   const next = Math.max(due, toMs(delay?.until ?? 0));
   const when =
     next > now ? `${delay ? "not before" : "due at"} ${moment(next)}` : "made as soon as possible";
-  const last = status.finalAfter ?? status.expires;
-  const limit = last && toMs(last) > now ? ` Attempts continue until ${moment(last)}.` : "";
   return `${cause}The ${status.attempts ? "next" : "first"} attempt is ${when}.${limit}`;
 }
 

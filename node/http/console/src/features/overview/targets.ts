@@ -24,6 +24,7 @@ export function viewOfConcern({ target, check }: Concern): [label: string, route
     [Kind.SECRET]: ["Show secrets", href("settings", { tab: "secrets" })],
     [Kind.STREAM]: ["Show streams", href("settings", { tab: "streams" })],
     [Kind.CERTIFICATE]: doctor,
+    [Kind.HOSTED_DOMAIN]: name ? ["Show domain", to.hostedDomain(name)] : doctor,
   };
   // A newer node may know more kinds.
   return remedies[kind] ?? doctor;

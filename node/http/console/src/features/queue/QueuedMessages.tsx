@@ -34,6 +34,7 @@ function StateBadge({ state, quarantined, delay }: QueueEntry) {
 
 function NextAttempt({ state, nextAttempt, delay }: QueueEntry) {
   if (state === MessageState.HELD || !nextAttempt) return <None />;
+  if (delay?.outage) return "on the primary's return";
   const next = Math.max(toMs(nextAttempt), toMs(delay?.until ?? 0));
   if (next > Date.now()) return <Age at={next} />;
   return delay ? "waiting" : "due";

@@ -1,3 +1,4 @@
+import "./domains.css";
 import type { DomainRecord } from "@proto/domains_pb";
 import { Badge, Copyable, Facts } from "@/ui";
 

@@ -6,7 +6,7 @@ import { Advised, Age, Card, Facts, Loaded, Notice, Page, Tabs, Text, TextLink, 
 import { EditDomain, RemoveDomain } from "./domainActions";
 import { KeptCopies } from "./KeptCopies";
 import { ListTab } from "./ListTab";
-import { MxRecords } from "./MxRecords";
+import { ReadinessCard } from "./Readiness";
 import { Recipients } from "./Recipients";
 import { StateBadge } from "./StateBadge";
 
@@ -59,7 +59,18 @@ function Delivery({ domain, state }: { domain: string; state: HostedDomainState 
   );
 }
 
-function Settings({ profile, contact }: { profile: HostedProfile; contact?: string }) {
+function Note({ note, state }: { note: string; state: HostedDomainState }) {
+  const { text = note, remedy } = state.noteDetails[note] ?? {};
+  return <Advised text={text} remedy={remedy} />;
+}
+
+interface SettingsProps {
+  profile: HostedProfile;
+  state: HostedDomainState;
+  notes: string[];
+}
+
+function Settings({ profile, state, notes }: SettingsProps) {
   return (
     <Card title="Settings">
       <Facts
@@ -71,13 +82,20 @@ function Settings({ profile, contact }: { profile: HostedProfile; contact?: stri
               {profile.name}
             </TextLink>
           ),
-          Contact: contact || "None",
+          Contact: state.settings?.contact || "None",
           "Recipient verification": label(profile.verify),
           "Bounces to senders": label(profile.dsn),
           "Queue lifetime": profile.expiry,
           Quota: bytes(profile.queueBytesMax),
         }}
       />
+      {notes
+        .filter((note) => note !== state.problem)
+        .map((note) => (
+          <div className="soft" key={note}>
+            <Note note={note} state={state} />
+          </div>
+        ))}
     </Card>
   );
 }
@@ -110,14 +128,11 @@ export function DomainPage({ name }: { name: string }) {
           state &&
           profile && (
             <>
-              {notes.map((note) => (
-                <Notice tone={state.primaryState === "up" ? "info" : "attention"} key={note}>
-                  <Advised
-                    text={state.noteDetails[note]?.text ?? note}
-                    remedy={state.noteDetails[note]?.remedy}
-                  />
+              {state.problem && (
+                <Notice tone="attention">
+                  <Note note={state.problem} state={state} />
                 </Notice>
-              ))}
+              )}
               <Tabs
                 tabs={{
                   "": "Overview",
@@ -132,13 +147,11 @@ export function DomainPage({ name }: { name: string }) {
                 <>
                   <div className="columns">
                     <Delivery domain={domain} state={state} />
-                    <Settings profile={profile} contact={state.settings?.contact} />
+                    <Settings profile={profile} state={state} notes={notes} />
                     <Recipients domain={domain} state={state} />
                     <KeptCopies domain={domain} keptFor={profile.keepDelivered} />
                   </div>
-                  <Card title="MX records" note="To publish in the domain's DNS">
-                    <MxRecords domain={domain} />
-                  </Card>
+                  <ReadinessCard domain={domain} />
                 </>
               )}
             </>

@@ -60,7 +60,7 @@ const COLUMNS: Column<HostedDomainState>[] = [
     title: "Down for",
     kind: "number",
     optional: true,
-    cell: (row) => <Age at={row.downSince} bare />,
+    cell: (row) => <Age at={row.downSince ?? row.unreachableSince} bare />,
   },
   {
     title: "First expiry",
@@ -87,7 +87,7 @@ function DomainList() {
   const text = q.toLowerCase();
   const query = usePages(
     Hosted.method.hostedList,
-    { down: Boolean(down), primary },
+    { down: Boolean(down), unreachable: true, primary },
     {
       rows: ({ domains }) =>
         domains.filter((row) => `${nameOf(row)} ${primaryOf(row)}`.includes(text)),
@@ -120,7 +120,7 @@ function DomainList() {
         />
         <Segments
           label="State"
-          options={{ "": "All", yes: "Down" }}
+          options={{ "": "All", yes: "Down or unreachable" }}
           value={down ? "yes" : ""}
           onChange={(value) => navigate(here({ down: value }))}
         />

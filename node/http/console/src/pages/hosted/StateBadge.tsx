@@ -1,15 +1,16 @@
 import type { HostedDomainState } from "@proto/hosted_pb";
+import { shownState } from "@/features/overview/primaries";
 import { label } from "@/lib";
 import { Badge, type Tone } from "@/ui";
 
 const TONES: Record<string, Tone> = { up: "well", returning: "info" };
 
 export function StateBadge({
-  of: { primaryState, primaryNotReached, overQuota, pausedReason },
+  of: { primaryState, primaryNotReached, overQuota, pausedReason, waitingMessages },
 }: {
   of: HostedDomainState;
 }) {
-  const known = primaryNotReached ? "not contacted yet" : primaryState || "unknown";
+  const known = primaryNotReached ? "not contacted yet" : shownState(primaryState, waitingMessages);
   const state = pausedReason ? "paused" : known;
   return (
     <>

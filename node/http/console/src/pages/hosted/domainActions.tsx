@@ -5,7 +5,7 @@ import { PROFILE } from "@/features/choices";
 import { Findings } from "@/features/lists/Findings";
 import { holdfast, href, navigate, plural } from "@/lib";
 import { Action, Loaded, Notice, REASON, Text } from "@/ui";
-import { MxRecords } from "./MxRecords";
+import { Readiness } from "./Readiness";
 
 const { hostedAdd, hostedRemove, hostedShow } = Hosted.method;
 
@@ -14,13 +14,13 @@ function Added({ name, notes }: { name: string; notes: string[] }) {
   const stored = useRead(hostedShow, { domain: name }, { every: false });
   return (
     <>
-      <Notice tone="well" title={<Text>{`Added ${name}.`}</Text>}>
-        <a href={href("hosted", { domain: name, tab: "recipients" })}>Upload its recipients</a>, and
-        then publish these MX records.
+      <Notice title={<Text>{`Added ${name}.`}</Text>}>
+        <a href={href("hosted", { domain: name, tab: "recipients" })}>Upload its recipients</a>{" "}
+        before you publish its MX records.
       </Notice>
       <Findings lines={notes} />
       <Loaded query={stored}>
-        {({ state }) => <MxRecords domain={state?.settings?.domain ?? name} />}
+        {({ state }) => <Readiness domain={state?.settings?.domain ?? name} />}
       </Loaded>
     </>
   );

@@ -1,11 +1,13 @@
 import { Accounts } from "@proto/accounts_pb";
 import { Admin } from "@proto/admin_pb";
 import { Dkim } from "@proto/dkim_pb";
+import { Hosted } from "@proto/hosted_pb";
 import { Overview, type OverviewResponse } from "@proto/overview_pb";
 import { Users } from "@proto/users_pb";
 import { Circle, CircleCheck } from "lucide-react";
 import { useEffect, useState } from "react";
 import { useMayCall, useRead, useSession } from "@/api";
+import { useReadiness } from "@/features/sending-domains/checks";
 import { href, recall, remember } from "@/lib";
 import { Badge, Button, Card, Notice, Text } from "@/ui";
 import { type Step, stepsOf } from "./steps";
@@ -14,6 +16,9 @@ import { type Step, stepsOf } from "./steps";
 const STORAGE_KEY = "holdfast.first-steps";
 /** The node shortens the period to the 30 days that it keeps. */
 const ALL_TRAFFIC = { since: { seconds: 1n }, stepSeconds: 86_400 };
+const HOSTED_MAX = 10;
+
+const isRequired = ({ done, optional }: Step) => !done && !optional;
 
 function Item({ step, next }: { step: Step; next: boolean }) {
   const Icon = step.done ? CircleCheck : Circle;
@@ -38,21 +43,28 @@ function Item({ step, next }: { step: Step; next: boolean }) {
 }
 
 /** Nothing while a part is loading. */
-function useSteps({ day, hosted }: OverviewResponse): Step[] | undefined {
+function useSteps({ day }: OverviewResponse): Step[] | undefined {
   const today = Boolean(day?.delivered.some(Boolean));
   const month = useRead(Overview.method.series, ALL_TRAFFIC, { enabled: !today }).data;
   const accounts = useRead(Accounts.method.accountList, {}).data?.accounts;
   const policy = useRead(Admin.method.policyShow, {}).data?.summary;
   const users = useRead(Users.method.userList, {}).data?.users;
   const keys = useRead(Dkim.method.dkimList, {}).data?.keys;
-  if (!accounts || !policy || !users || !keys || !(today || month)) return undefined;
+  const hosted = useRead(Hosted.method.hostedList, { domainsMax: HOSTED_MAX }).data?.domains;
   const delivered = today || Boolean(month?.total?.counts?.delivered);
-  return stepsOf({ accounts, policy, users, keys, hosted: Boolean(hosted), delivered });
+  const isLoaded = accounts && policy && users && keys && hosted && (today || month);
+  const setup = isLoaded ? { accounts, policy, users, keys, hosted, delivered } : undefined;
+  // The check connects to the primaries, so it runs only for a list that is shown anyway.
+  const isShown = setup && (recall(STORAGE_KEY) === "open" || stepsOf(setup).some(isRequired));
+  const names = isShown ? setup.hosted.map(({ settings }) => settings?.domain ?? "") : [];
+  const reports = useReadiness(names).data?.domains;
+  const unready = reports ? reports.find(({ verdict }) => verdict === "fail")?.domain : names[0];
+  return setup && stepsOf({ ...setup, unready });
 }
 
 function Checklist({ overview, onClose }: { overview: OverviewResponse; onClose: () => void }) {
   const steps = useSteps(overview);
-  const next = steps?.find(({ done, optional }) => !done && !optional);
+  const next = steps?.find(isRequired);
   const isWanted = steps && (Boolean(next) || recall(STORAGE_KEY) === "open");
   useEffect(() => {
     if (isWanted) remember(STORAGE_KEY, "open");

@@ -10,6 +10,7 @@ import { PeriodSwitch, useSeries } from "@/charts/useSeries";
 import { Concerns } from "@/features/overview/Concerns";
 import { Headline } from "@/features/overview/Headline";
 import { NodeTable } from "@/features/overview/NodeTable";
+import { leadingOutage } from "@/features/overview/primaries";
 import { count, href, to } from "@/lib";
 import { Age, Badge, Card, Empty, Figure, Loaded, Page } from "@/ui";
 import { FirstSteps } from "./FirstSteps";
@@ -60,9 +61,10 @@ function Details({ overview }: { overview: OverviewResponse }) {
   const query = useSeries();
   const ofDay = useMemo(() => day && seriesOfDay(day), [day]);
   const series = session ? query.data : ofDay;
+  const hasOutage = leadingOutage(overview) !== undefined;
   return (
     <>
-      <FirstSteps overview={overview} />
+      {!hasOutage && <FirstSteps overview={overview} />}
       <div className="figures">
         <OutcomeFigure outcome="accepted" series={series} />
         <OutcomeFigure outcome="delivered" series={series} />
@@ -84,6 +86,7 @@ function Details({ overview }: { overview: OverviewResponse }) {
           <NodeTable nodes={overview.nodes} />
         </div>
       </div>
+      {hasOutage && <FirstSteps overview={overview} />}
       <Destinations overview={overview} />
       <div className="columns">
         {mailings.length > 0 && <Mailings mailings={mailings} />}

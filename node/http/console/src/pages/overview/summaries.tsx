@@ -2,6 +2,7 @@ import type { Mailing } from "@proto/mailing_pb";
 import type { DestinationLook, HostedSummary, OverviewResponse } from "@proto/overview_pb";
 import { DomainBadge, lastHour } from "@/features/destinations/Domains";
 import { countsOf, nameOf, ProgressBar, StateBadge } from "@/features/mailings/progress";
+import { shownState } from "@/features/overview/primaries";
 import { count, href, label, plural, to } from "@/lib";
 import {
   Age,
@@ -100,7 +101,11 @@ export function Primaries({ hosted }: { hosted: HostedSummary }) {
           },
           {
             title: "State",
-            cell: (row) => <Badge tone={toneOf(row.mood)}>{label(row.state)}</Badge>,
+            cell: (row) => (
+              <Badge tone={toneOf(row.mood)}>
+                {label(shownState(row.state, row.waitingMessages))}
+              </Badge>
+            ),
           },
           {
             title: "Queued",

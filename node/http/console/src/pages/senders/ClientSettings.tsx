@@ -63,9 +63,5 @@ function Servers({ ofNodes, names }: { ofNodes: Endpoint[]; names: AcmeName[] })
 export function ClientSettings() {
   const { data, isFetched } = useRead(Acme.method.acmeStatus, {}, { every: 30_000 });
   if (!isFetched) return <Loading />;
-  return (
-    <Listeners use="submission">
-      {(all) => <Servers ofNodes={all} names={data?.names ?? []} />}
-    </Listeners>
-  );
+  return <Listeners>{(all) => <Servers ofNodes={all} names={data?.names ?? []} />}</Listeners>;
 }

@@ -3,18 +3,16 @@ import { Dkim } from "@proto/dkim_pb";
 import { Domains } from "@proto/domains_pb";
 import { Download, RefreshCw } from "lucide-react";
 import { hasCode, useMayCall, useRead } from "@/api";
+import { DNS_CHECK } from "@/features/sending-domains/checks";
 import { zoneLine } from "@/features/sending-domains/DnsRecords";
+import { Findings, Verdict } from "@/features/sending-domains/Findings";
 import { download, href, to } from "@/lib";
 import { Age, Button, Card, Loaded, Page } from "@/ui";
-import { Findings, Verdict } from "./Findings";
 import { Keys } from "./Keys";
 import { AddKey, RotateKeys } from "./keyActions";
 
 const { dkimList } = Dkim.method;
 const { domainCheck } = Domains.method;
-
-/** Checks ask other name servers: they may be slow, and are not polled. */
-export const DNS_CHECK = { every: false, timeoutMs: 60_000 } as const;
 
 export function DomainPage({ domain }: { domain: string }) {
   const enabled = useMayCall(domainCheck);

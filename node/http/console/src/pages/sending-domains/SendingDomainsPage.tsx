@@ -2,6 +2,8 @@ import { Dkim, type DkimKey } from "@proto/dkim_pb";
 import { type DomainFinding, type DomainReport, Domains } from "@proto/domains_pb";
 import { BadgeCheck } from "lucide-react";
 import { useMayCall, usePages, useRead } from "@/api";
+import { DNS_CHECK } from "@/features/sending-domains/checks";
+import { Findings, Verdict } from "@/features/sending-domains/Findings";
 import { here, navigate, to, useParams } from "@/lib";
 import {
   Button,
@@ -16,11 +18,9 @@ import {
   Text,
   TextLink,
 } from "@/ui";
-import { DNS_CHECK, DomainPage } from "./DomainPage";
-import { Findings, Verdict } from "./Findings";
+import { DomainPage } from "./DomainPage";
 import { KeyState } from "./Keys";
 import { AddKey } from "./keyActions";
-import "@/features/sending-domains/domains.css";
 
 const { domainCheck } = Domains.method;
 const SUBJECTS = ["SPF", "DKIM", "DMARC"];

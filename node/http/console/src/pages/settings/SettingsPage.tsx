@@ -19,6 +19,7 @@ const TABS = {
   rules: "Rules",
   limits: "Limits",
   networks: "Trusted networks",
+  receiving: "Receiving",
   streams: "Streams",
   ports: "Ports",
   other: "General",

@@ -209,5 +209,13 @@ export const TAB_FIELDS: Record<string, string[]> = {
   rules: ["rules"],
   limits: ["destinations", "next_hops", "limits", "retry"],
   networks: ["trusted_networks", "clients"],
+  receiving: [
+    "inbound_checks",
+    "blocklists",
+    "blocklist_exceptions",
+    "milters",
+    "domain_profiles",
+    "own_hosts",
+  ],
   streams: ["streams", "pools", "shaping"],
 };
