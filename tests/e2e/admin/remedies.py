@@ -177,6 +177,8 @@ def primary_down(world):
     world.host.answers["RCPT"] = "550 5.1.1 User unknown"
     world.send(*people(5), *people(5, "near.test"))
     wait_until(lambda: "resume" in wait_for(world.node, "primary_down")["command"], SECONDS, "a pause", 0.3)
+    # The pause's record follows the primary's state by a second.
+    wait_until(lambda: 'verb="destination pause"' in world.node.log_text(), SECONDS, "the pause's record", 0.3)
     world.repair_and_follow("primary_down")
 
 
