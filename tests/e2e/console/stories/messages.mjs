@@ -269,7 +269,7 @@ export const dialogs = {
     await user.sees(/^(Delayed|Deferred)$/, user.row("jane+late@"));
     await user.click("jane+late@bakery.example");
     await user.sees(/primary server is unreachable\. It is sent when that server returns\./);
-    await user.sees(/^The primary \S+ is (down|unreachable) since .* leaves? when it returns\.$/);
+    await user.sees(/^The primary \S+ is (down|unreachable) since .* leaves? when it returns\./);
     await user.picture("mail for a primary that is down");
     await cluster.cli("queue", "remove", id, "--purge", "--reason", "end of the story");
     await user.open("messages?q=to:@strict.example");

@@ -142,7 +142,16 @@ export function DomainPage({ name }: { name: string }) {
                 keep={{ domain: name }}
               />
               {tab ? (
-                <ListTab key={tab} domain={domain} aliases={tab === "aliases"} />
+                <>
+                  {notes
+                    .filter((note) => state.noteDetails[note]?.remedy?.verb === "recipients import")
+                    .map((note) => (
+                      <Notice key={note}>
+                        <Note note={note} state={state} />
+                      </Notice>
+                    ))}
+                  <ListTab key={tab} domain={domain} aliases={tab === "aliases"} />
+                </>
               ) : (
                 <>
                   <div className="columns">
