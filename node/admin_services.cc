@@ -214,6 +214,10 @@ void AdminServices::Start(BulkServices& bulk) {
                          state_.metrics,
                          settings_.BeyondLoopback(),
                          settings_.ProxiesAtOpenDoors(),
+                         std::ranges::any_of(settings_.listeners,
+                                             [](const ListenerSettings& one) {
+                                               return one.mx && !one.ignore_trusted_networks;
+                                             }),
                          [this] { return node_.relay->submit().NextQueueId(); },
                          [this] { return node_.listener->sessions(); },
                          node_.relay->queues(),

@@ -42,6 +42,8 @@ DomainProfile ReadProfile(const ConfigScope& scope, const DomainProfile& default
                                  profile.name));
   }
   ReadProfileVerification(scope, &profile);
+  scope.ReadFlag("include_subdomains", &profile.include_subdomains);
+  scope.ReadFlag("defer_unknown_recipients", &profile.defer_unknown_recipients);
   if (scope.Enumerator("dsn") == config::ALWAYS) profile.dsn = ProfileDsn::kAlways;
   scope.ReadDuration("expiry", &profile.expiry, kProfileIntervalBounds);
   scope.ReadNumber("queue_bytes_max", &profile.queue_bytes_max, 1024,

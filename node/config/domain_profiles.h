@@ -49,6 +49,8 @@ struct DomainProfile {
   std::optional<bool> smtputf8;
   std::string recipient_delimiter;  // The policy's, unless the profile has its own.
   bool verify_any_5xx = false;
+  bool include_subdomains = false;
+  bool defer_unknown_recipients = false;
 };
 
 struct DomainProfiles {

@@ -217,6 +217,7 @@ class PolicyReader {
       const std::optional<std::string> domain = ReadPattern(scope, "domain", false);
       if (!domain) continue;
       RelayDomainSettings relay{*domain, std::nullopt};
+      scope.ReadFlag("defer_unknown_recipients", &relay.defer_unknown_recipients);
       for (int j = 0; j < scope.CountOf("recipients"); ++j) {
         const std::string text = scope.Text("recipients", j);
         const bool whole = text.find('@') != std::string::npos && text[0] != '"';
@@ -461,6 +462,7 @@ class PolicyReader {
 
   void ReadInbound() {
     root_.Nested("inbound").ReadFlag("smtputf8", &settings_.smtputf8);
+    root_.Nested("inbound").ReadFlag("defer_unknown_domains", &settings_.defer_unknown_domains);
     const std::optional<int> bare = root_.Nested("inbound").Enumerator("bare_newlines");
     if (bare == config::BARE_NEWLINES_REFUSE) settings_.bare_newlines = BareNewlines::kRefuse;
     root_.Nested("inbound").ReadNumber("unknown_recipients_percent_max",

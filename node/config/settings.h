@@ -61,6 +61,7 @@ struct RelayDomainSettings {
   std::string domain;  // Lower case A-labels; a leading dot means every domain below.
   // Local parts as written. Compared without regard to case. Absent: every recipient exists.
   std::optional<std::set<std::string>> recipients;
+  bool defer_unknown_recipients = false;
 };
 
 struct RetrySettings {
@@ -157,6 +158,7 @@ struct PolicySettings {
   std::shared_ptr<const BlocklistSettings> blocklists;   // Null: there are none.
   std::shared_ptr<const AccessSettings> inbound_checks;  // Null: there are none.
   bool smtputf8 = true;
+  bool defer_unknown_domains = false;
   std::string recipient_delimiter;  // A set of characters; empty: addresses have no extensions.
   std::shared_ptr<const DomainProfiles> domain_profiles;  // ReadPolicy() never leaves it null.
   std::shared_ptr<const PoolSettings> pools;              // ReadPolicy() never leaves it null.

@@ -63,6 +63,7 @@ const std::map<std::string, Texts> kRequiredFields = {
     {"Milter", {"name: 'a'", "address: '127.0.0.1:11332'"}},
     {"Pool", {"name: 'a'"}},
     {"PoolAddress", {"ip: '192.0.2.1'", "ehlo_name: 'a.example'"}},
+    {"RelayDomain", {"domain: 'a.example'"}},
     {"Route", {"destination: 'a.example'"}},
     {"Stream", {"name: 'a'"}},
 };

@@ -51,7 +51,7 @@ class DomainFileReader {
     const std::string text = DecodeListText(bytes, &file_.problems);
     pairs_ == DomainPairs::kDomains ? ReadWords(text) : ReadTable(text);
     wildcards_.Note("entries for all domains or for subdomains were skipped", &file_.notes,
-                    "list each domain, or use the policy's relay_domains");
+                    "list each domain, or give its parent a profile with include_subdomains");
     placeholders_.Note(format("values such as {} are not primaries and were ignored", placeholder_),
                        &file_.notes, "write a host name without a dot in brackets");
     assumed_.Note("lines whose second domain was read as the primary of the first", &file_.notes,

@@ -461,6 +461,13 @@ std::string KeptDestinationKey(std::string_view destination) {
   return key;
 }
 
+std::optional<std::string> DecodeKeptDestinationKey(std::string_view bytes) {
+  KeyParser parser(bytes, KeyFamily::kKeptDestination);
+  std::string destination = parser.Name();
+  if (!parser.AtEnd()) return std::nullopt;
+  return destination;
+}
+
 std::string KeptTotalsKey() { return FamilyPrefix(KeyFamily::kKeptTotals); }
 
 std::string RedeliveryJobKey(const QueueId& job) { return WithId(KeyFamily::kRedeliveryJob, job); }

@@ -176,6 +176,7 @@ std::optional<CopyKey> DecodeCopyAgeKey(std::string_view bytes);
 KeyRange CopiesByAge(uint32_t keep_seconds, int64_t from_us, int64_t to_us);
 std::string SharedContentKey(const BodyRef& first_body);
 std::string KeptDestinationKey(std::string_view destination);
+std::optional<std::string> DecodeKeptDestinationKey(std::string_view bytes);
 std::string KeptTotalsKey();
 std::string RedeliveryJobKey(const QueueId& job);
 

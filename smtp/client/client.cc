@@ -90,6 +90,7 @@ struct Connection::Impl {
         core(options.core),
         parser(options.reply),
         demand(std::move(to.demand)),
+        is_backup(to.is_backup),
         remote{std::move(to.host), to.endpoint, {}, stream->local().address} {
     using enum TlsPolicy;
     const TlsPolicy tls = options.core.tls;
@@ -133,7 +134,8 @@ struct Connection::Impl {
   ReplyParser parser;
   std::string unparsed;  // The beginning of an incomplete or malformed reply.
   const std::shared_ptr<const HostDemand> demand;  // May be null.
-  std::string tls_fault;                           // Why the handshake failed.
+  const bool is_backup;
+  std::string tls_fault;  // Why the handshake failed.
   RemoteFacts remote;
   bool ready = false;
   bool broken = false;    // Something could not be written.
@@ -565,6 +567,7 @@ NextHop Connection::hop() const {
   hop.host = impl_->remote.host;
   hop.endpoint = impl_->remote.endpoint;
   hop.demand = impl_->demand;
+  hop.is_backup = impl_->is_backup;
   return hop;
 }
 

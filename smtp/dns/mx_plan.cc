@@ -243,6 +243,7 @@ void MxPlan::OnAddresses(const AddressAnswer& ipv4, const AddressAnswer& ipv6) {
       const std::string& canonical = answers[family]->canonical_name;
       hops_.push_back({host.name, Endpoint{address, route_.port}, host.preference,
                        answers[family]->secure, canonical == host.name ? "" : canonical});
+      hops_.back().is_backup = host.preference > hosts_.front().preference;
     }
   }
 }

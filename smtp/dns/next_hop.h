@@ -51,6 +51,7 @@ struct NextHop {
   std::string canonical = {};  // Where CNAMEs led from `host`; empty: nowhere.
   // What it has to show, beyond what the route wants. Null: nothing.
   std::shared_ptr<const HostDemand> demand = nullptr;
+  bool is_backup = false;  // Another MX host is preferred, whether or not that has an address.
 
   bool operator==(const NextHop&) const = default;
 };

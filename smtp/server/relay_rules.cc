@@ -22,16 +22,22 @@ bool IsMailerDaemon(std::string_view local_part) {  // Notices come from there (
   return EqualsIgnoreCase(UnquoteLocalPart(local_part), "MAILER-DAEMON");
 }
 
-Reply NoRelay() { return Reply(550, {5, 7, 1}, RefusalReason::kNotAllowed, "Relaying denied"); }
-Reply NoSuchUser() {
-  return Reply(550, {5, 1, 1}, RefusalReason::kUnknownRecipient, "No such user here");
+}  // namespace
+
+Reply RelayingDenied(bool defers) {
+  if (defers) return Reply(454, {4, 7, 1}, RefusalReason::kNotAllowed, "Relaying denied");
+  return Reply(550, {5, 7, 1}, RefusalReason::kNotAllowed, "Relaying denied");
 }
 
-}  // namespace
+Reply UnknownRecipientReply(bool defers) {
+  if (defers) return Reply(450, {4, 1, 1}, RefusalReason::kUnknownRecipient, "No such user here");
+  return Reply(550, {5, 1, 1}, RefusalReason::kUnknownRecipient, "No such user here");
+}
 
 absl::StatusOr<RelayRules> RelayRules::Create(const RelayRulesOptions& options) {
   RelayRules rules;
   rules.recipient_delimiter_ = options.recipient_delimiter;
+  rules.defers_relaying_ = options.defers_relaying;
   for (const std::string& text : options.trusted_networks) {
     const std::optional<IpNetwork> network = IpNetwork::Parse(text);
     if (!network) {
@@ -52,6 +58,7 @@ absl::StatusOr<RelayRules> RelayRules::Create(const RelayRulesOptions& options) 
                         "relay domain \"{}\" is not a domain name", entry.domain);
     }
     Domain domain;
+    domain.defers_unknown = entry.defers_unknown;
     if (entry.recipients) {
       domain.recipients.emplace();
       for (const std::string& recipient : *entry.recipients) {
@@ -137,9 +144,11 @@ MailDecision RelayRules::OnMail(const ClientFacts& client, const MailCommand& co
   return decision;
 }
 
-bool RelayRules::IsOurMailbox(const Path& to) const {
+bool RelayRules::IsOurMailbox(const ClientFacts& client, const Path& to) const {
   if (to.domain_key.empty()) return true;  // The grammar lets only <Postmaster> be so.
-  if (!local_names_.contains(to.domain_key)) return false;
+  const bool is_own_literal = to.domain_key.starts_with('[') &&
+                              to.domain_key == ConfiguredKey(client.listener.address.ToLiteral());
+  if (!is_own_literal && !local_names_.contains(to.domain_key)) return false;
   // A domain that is relayed has a postmaster of its own, and may have the other.
   const auto relayed = exact_.find(to.domain_key);
   if (IsPostmaster(to.local_part)) return relayed == exact_.end();
@@ -150,7 +159,7 @@ bool RelayRules::IsOurMailbox(const Path& to) const {
 RcptDecision RelayRules::OnRcpt(const ClientFacts& client, const RcptCommand& command) const {
   RcptDecision decision;
   const Path& to = command.recipient;
-  if (postmaster_ && IsOurMailbox(to)) {
+  if (postmaster_ && IsOurMailbox(client, to)) {
     decision.redirect = postmaster_;
     return decision;
   }
@@ -160,7 +169,7 @@ RcptDecision RelayRules::OnRcpt(const ClientFacts& client, const RcptCommand& co
     if (IsTrusted(client) && completed.path) {
       decision.redirect = completed.path;
     } else {
-      decision.refusal = NoSuchUser();
+      decision.refusal = UnknownRecipientReply(/*defers=*/false);
     }
     return decision;
   }
@@ -168,14 +177,14 @@ RcptDecision RelayRules::OnRcpt(const ClientFacts& client, const RcptCommand& co
 
   const Domain* domain = FindRelayDomain(to.domain_key);
   if (domain == nullptr) {
-    decision.refusal = NoRelay();
+    decision.refusal = RelayingDenied(defers_relaying_);
     decision.unknown_domain = !LooksLikeRoute(to.local_part);
   } else if (IsPostmaster(to.local_part)) {
     return decision;
   } else if (LooksLikeRoute(to.local_part)) {
-    decision.refusal = NoRelay();
+    decision.refusal = RelayingDenied(defers_relaying_);
   } else if (!Knows(*domain, to.local_part)) {
-    decision.refusal = NoSuchUser();
+    decision.refusal = UnknownRecipientReply(domain->defers_unknown);
   }
   return decision;
 }

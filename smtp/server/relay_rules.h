@@ -13,7 +13,8 @@
 // postmaster is accepted from anybody at every relay domain and local name, and without a domain
 // (RFC 5321 4.5.1), whatever the recipient lists say. So is MAILER-DAEMON at local names, for
 // notices come from there. All other addresses at local names are judged as those of any domain:
-// that a relay is called example.com doesn't mean that the mail of example.com ends there.
+// that a relay is called example.com doesn't mean that the mail of example.com ends there. The
+// literal of the address that the client has connected to is a local name too.
 //
 // Threads: immutable after Create(); share it by shared_ptr<const>.
 #pragma once
@@ -37,6 +38,7 @@ struct RelayDomain {
   std::string domain;
   // Local parts that exist there, compared without letter case; absent: every one does.
   std::optional<std::vector<std::string>> recipients;
+  bool defers_unknown = false;  // Other local parts get 450.
 };
 
 struct RelayRulesOptions {
@@ -55,7 +57,12 @@ struct RelayRulesOptions {
   std::string mail_domain;
   // With "+", "user+tag" is known where "user" is (smtp/protocol/address_extension.h).
   std::string recipient_delimiter;
+  bool defers_relaying = false;  // Strangers get 454 for other domains.
 };
+
+// The replies to RCPT for another domain, and for a mailbox that does not exist.
+Reply RelayingDenied(bool defers);
+Reply UnknownRecipientReply(bool defers);
 
 class RelayRules {
  public:
@@ -72,13 +79,14 @@ class RelayRules {
  private:
   struct Domain {
     std::optional<std::set<std::string>> recipients;  // Lower case, unquoted.
+    bool defers_unknown = false;
   };
 
   RelayRules() = default;
   const Domain* FindRelayDomain(std::string_view domain_key) const;
   bool Knows(const Domain& domain, std::string_view local_part) const;
   // postmaster or MAILER-DAEMON of this relay itself.
-  bool IsOurMailbox(const Path& to) const;
+  bool IsOurMailbox(const ClientFacts& client, const Path& to) const;
 
   std::vector<IpNetwork> trusted_networks_;
   std::map<std::string, Domain, std::less<>> exact_;
@@ -88,6 +96,7 @@ class RelayRules {
   std::optional<Path> postmaster_;
   std::string mail_domain_;
   std::string recipient_delimiter_;
+  bool defers_relaying_ = false;
 };
 
 }  // namespace holdfast::smtp

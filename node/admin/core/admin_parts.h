@@ -42,6 +42,7 @@ struct AdminParts : NodeEnv {
   const NodeMetrics& metrics;
   bool beyond_loopback;
   std::vector<Network> proxies_at_open_doors;
+  bool mx_trusts_networks;  // A listener with the role MX lacks ignore_trusted_networks.
   std::function<std::string()> next_queue_id;
   std::function<size_t()> sessions;
   QueueGroups& queues;

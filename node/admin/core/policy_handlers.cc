@@ -56,6 +56,21 @@ void FillPolicySummary(const PolicySettings& policy, admin::PolicySummary* out) 
   out->set_filters_incoming_mail(policy.inbound_checks || policy.blocklists || policy.milters);
 }
 
+// A provider's addresses also send the mail of its other customers.
+void WarnOfSharedClients(const PolicySettings& policy,
+                         google::protobuf::RepeatedPtrField<admin::PolicyProblem>* warnings) {
+  for (const ClientSettings& client : policy.clients) {
+    const auto shared = std::ranges::find_if(
+        client.networks, [](const Network& network) { return !IsPrivate(network.base); });
+    if (shared == client.networks.end()) continue;
+    warnings->Add()->set_text(
+        format("other senders at {} get 553 because of the client `{}`, also for hosted and relay "
+               "domains; if others share that network, set ignore_trusted_networks on the MX "
+               "listener, and let the client use another listener",
+               shared->ToString(), client.name));
+  }
+}
+
 // Adds a new policy's problems to `response`, and returns its text in the form to replicate.
 template <typename Response>
 std::string ValidatePolicy(const AdminParts& parts, const AdminCall& call, const std::string& text,
@@ -84,6 +99,10 @@ std::string ValidatePolicy(const AdminParts& parts, const AdminCall& call, const
     if (policy.ok()) {
       AddProblems(HostedConflicts(policy.settings, *parts.policy.Current()->hosted_domains()),
                   response->mutable_problems());
+      const bool has_incoming = !policy.settings.relay_domains.empty() ||
+                                !parts.policy.Current()->hosted_domains()->empty();
+      if (has_incoming && parts.mx_trusts_networks)
+        WarnOfSharedClients(policy.settings, response->mutable_warnings());
       const absl::Status removed =
           CheckRemovedStreams(parts.groups, parts.policy.Current()->settings(), policy.settings);
       if (!removed.ok()) response->add_problems()->set_text(std::string(Message(removed)));

@@ -20,6 +20,7 @@
 #include "proto/hosted.grpc.pb.h"
 #include "smtp/protocol/address_extension.h"
 #include "smtp/protocol/written_address.h"
+#include "smtp/server/relay_rules.h"
 
 namespace holdfast::node {
 namespace {
@@ -61,6 +62,8 @@ std::vector<std::string> HostedNotes(const PolicySnapshot& policy, const HostedD
                   " Run `holdfast recipients import`, or use a profile with verify: ASK_PRIMARY.",
                   &state, &notes);
   }
+  if (domain.profile->include_subdomains)
+    notes.emplace_back("Its subdomains are included, and their recipients are verified.");
   if (domain.profile->name != domain.profile_name) {
     notes.push_back(format("The policy has no profile `{}`, so the default profile applies.",
                            domain.profile_name));
@@ -83,14 +86,14 @@ void JudgeUnhosted(const PolicySnapshot& policy, const smtp::Path& address,
   decision->steps.push_back(format("{} is not a hosted domain, {} in the policy's relay_domains.",
                                    address.domain_key, relay == nullptr ? "and not" : "but"));
   if (relay == nullptr) {
-    decision->refusal = smtp::Reply(550, {5, 7, 1}, "Relaying denied");
+    decision->refusal = smtp::RelayingDenied(policy.settings().defer_unknown_domains);
     return;
   }
   if (!relay->recipients || smtp::IsPostmaster(address.local_part)) return;
   const std::string key = ListKey(address.local_part);
   const std::string base(smtp::WithoutExtension(key, policy.settings().recipient_delimiter));
   if (!relay->recipients->contains(LocalPartOfKey(key)) && !relay->recipients->contains(base)) {
-    decision->refusal = smtp::Reply(550, {5, 1, 1}, "No such user here");
+    decision->refusal = smtp::UnknownRecipientReply(relay->defer_unknown_recipients);
   }
 }
 
@@ -370,7 +373,7 @@ class HostedService final : public AdminMethods<admin::Hosted> {
     const std::shared_ptr<const PolicySnapshot> policy = FreshestPolicy();
     RecipientDecision decision = Decide(address.path);
     if (!decision.hosted) JudgeUnhosted(*policy, address.path, &decision);
-    if (const HostedDomain* const domain = policy->Hosted(address.path.domain_key)) {
+    if (const HostedDomain* const domain = policy->Accepting(address.path.domain_key)) {
       response->add_steps(format("{} is hosted with the primary {} and the profile {}.",
                                  domain->name, domain->primary, domain->profile->name));
     }
@@ -388,7 +391,8 @@ class HostedService final : public AdminMethods<admin::Hosted> {
     // In a session, smtp::RelayRules refuses these before the lists are read.
     if (ListKey(address.local_part).find_first_of("%!@") != std::string::npos) {
       RecipientDecision decision;
-      decision.refusal = smtp::Reply(550, {5, 7, 1}, "Relaying denied");
+      decision.refusal =
+          smtp::RelayingDenied(parts_.policy.Current()->settings().defer_unknown_domains);
       decision.decided_by = "policy";
       decision.steps.push_back("A local part with %, ! or @ may be a source route.");
       return decision;

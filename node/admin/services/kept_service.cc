@@ -120,6 +120,7 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
                 admin::HostedDomainState* state, std::vector<std::string>* notes) override {
     MailSelection selection;
     selection.domains = {domain.name};
+    if (domain.profile->include_subdomains) selection.subdomains_by = parts_.policy.Current();
     const absl::StatusOr<KeptReach> reach = ReachOf(groups_, ids_, selection);
     if (!reach.ok()) {
       return notes->push_back(format("Kept copies cannot be read: {}", Message(reach.status())));

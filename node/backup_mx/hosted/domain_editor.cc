@@ -110,15 +110,22 @@ void NoteDependentContacts(const PolicySnapshot& policy,
 absl::StatusOr<std::string> HostedDomainName(std::string_view written) {
   std::optional<std::string> name = WrittenDomain(written);
   if (name && !name->starts_with('[') && !ParseIpAddress(*name)) return *std::move(name);
-  return MakeStatus(absl::StatusCode::kInvalidArgument,
-                    "invalid domain `{}`: expected a name such as customer.example",
-                    written.substr(0, 255));
+  const bool is_wildcard = written.starts_with('.') || written.starts_with("*.");
+  return MakeStatus(
+      absl::StatusCode::kInvalidArgument,
+      "invalid domain `{}`: expected a name such as customer.example{}", written.substr(0, 255),
+      is_wildcard ? "; for its subdomains, give it a profile with include_subdomains: true" : "");
 }
 
 absl::StatusOr<const HostedDomain*> FindHostedDomain(const PolicySnapshot& policy,
                                                      std::string_view written) {
   HOLDFAST_ASSIGN_OR_RETURN(const std::string name, HostedDomainName(written));
-  if (const HostedDomain* const domain = policy.Hosted(name)) return domain;
+  if (const HostedDomain* const domain = policy.hosted_domains()->Find(name)) return domain;
+  if (const HostedDomain* const parent = policy.Accepting(name)) {
+    return WithRemedy(absl::NotFoundError(format("{} is not a hosted domain, but is included in {}",
+                                                 name, parent->name)),
+                      {"hosted show", {parent->name}}, "; see {}, or give it its own `hosted add`");
+  }
   return WithRemedy(absl::NotFoundError(format("{} is not a hosted domain", name)), {"hosted list"},
                     "; see {} and `hosted add`");
 }
@@ -130,7 +137,7 @@ absl::Status DomainEditor::Add(const HostedCall& call, const admin::HostedAddReq
                             ReadHostedDomain(request.domain(), *policy, tables_.level()));
   const HostedSettings& settings = *change.second;
   NoteDependentContacts(*policy, {change}, response);
-  const HostedDomain* const before = policy->Hosted(change.first);
+  const HostedDomain* const before = policy->hosted_domains()->Find(change.first);
   if (before == nullptr) {
     HOLDFAST_RETURN_IF_ERROR(CheckDomainCount(*policy, 1));
     response->set_added(1);
@@ -176,7 +183,7 @@ absl::Status DomainEditor::Load(const HostedCall& call, const admin::HostedLoadR
                        static_cast<uint32_t>(i));
       continue;
     }
-    const HostedSettings* const before = policy->Hosted(change->first);
+    const HostedSettings* const before = policy->hosted_domains()->Find(change->first);
     if (before == nullptr) ++added;
     if (before == nullptr || *before != *change->second) changes.push_back(*std::move(change));
   }
@@ -208,7 +215,7 @@ absl::Status DomainEditor::Write(const HostedCall& call, const PolicySnapshot& p
                                  const std::vector<HostedDomains::Change>& changes,
                                  TableAudit audit) {
   for (const auto& [name, settings] : changes) {
-    const HostedSettings* const known = policy.Hosted(name);
+    const HostedSettings* const known = policy.hosted_domains()->Find(name);
     const HostedSettings before = known == nullptr ? HostedSettings() : *known;
     const HostedSettings after = settings.value_or(HostedSettings());
     AuditObject& object = audit.objects.emplace_back(AuditObject{"hosted", name, !settings});
@@ -220,7 +227,7 @@ absl::Status DomainEditor::Write(const HostedCall& call, const PolicySnapshot& p
   batch.SetAudit(std::move(audit));
   for (const HostedDomains::Change& change : changes) {
     const auto& [name, settings] = change;
-    const bool is_new = policy.Hosted(name) == nullptr;
+    const bool is_new = policy.hosted_domains()->Find(name) == nullptr;
     if (settings) {
       if (is_new) batch.Expect(kHostedDomainsTable, "", name, 0);
       batch.Put(kHostedDomainsTable, "", name, EncodeHostedSettings(*settings));

@@ -7,6 +7,7 @@
 #include "node/backup_mx/hosted/hosted_tables.h"
 #include "node/backup_mx/hosted/recipient_resolver.h"
 #include "node/common/await_callback.h"
+#include "smtp/server/relay_rules.h"
 
 namespace holdfast::node {
 namespace {
@@ -117,7 +118,7 @@ std::optional<smtp::Reply> QuotaRefusal(const DomainQuota* quota, const PolicySn
                                         const std::vector<smtp::Path>& targets) {
   if (quota == nullptr) return std::nullopt;
   for (const smtp::Path& target : targets) {
-    std::optional<smtp::Reply> refusal = quota->CheckQuota(*policy.Hosted(target.domain_key));
+    std::optional<smtp::Reply> refusal = quota->CheckQuota(*policy.Accepting(target.domain_key));
     if (refusal) return refusal;
   }
   return std::nullopt;
@@ -128,13 +129,17 @@ void AskVerifier(RecipientVerifier* verifier, UnknownRecipient recipient,
   if (verifier == nullptr) {
     return done(DeferredDecision(absl::UnavailableError("this node is starting"), "verification"));
   }
-  verifier->Verify(std::move(recipient), [decision = std::move(decision), done = std::move(done)](
-                                             RecipientVerdict verdict) mutable {
-    decision.refusal = std::move(verdict.refusal);
-    decision.decided_by = std::move(verdict.decided_by);
-    decision.steps.insert(decision.steps.end(), verdict.steps.begin(), verdict.steps.end());
-    done(std::move(decision));
-  });
+  const bool defers = recipient.domain->profile->defer_unknown_recipients;
+  verifier->Verify(
+      std::move(recipient), [defers, decision = std::move(decision),
+                             done = std::move(done)](RecipientVerdict verdict) mutable {
+        decision.refusal = std::move(verdict.refusal);
+        if (defers && decision.refusal && decision.refusal->permanent())
+          decision.refusal = smtp::UnknownRecipientReply(defers);
+        decision.decided_by = std::move(verdict.decided_by);
+        decision.steps.insert(decision.steps.end(), verdict.steps.begin(), verdict.steps.end());
+        done(std::move(decision));
+      });
 }
 
 // The primary makes these up for its outgoing mail, so that no list can hold them: an SRS address,
@@ -157,6 +162,15 @@ bool IsSignedReturnPath(const smtp::Path& address, const PolicySnapshot& policy,
   return !found.ok() || !found->unlisted;
 }
 
+// Whether a probe reaches the server that gets the mail. Probes do not authenticate.
+bool CanBeProbed(const PolicySnapshot& policy, const smtp::Path& address,
+                 const std::optional<std::string>& sender) {
+  const std::string& domain = address.domain_key;
+  const RouteSettings& route =
+      policy.FirstRouteFor(policy.DestinationOf(address.mailbox(), domain), sender);
+  return &route == &policy.FirstRouteFor(domain, std::nullopt) && !route.login;
+}
+
 const char* AcceptedBy(const Resolution& found) {
   if (found.aliased) return "alias";
   if (smtp::IsPostmaster(found.targets.front().local_part)) return "postmaster";
@@ -167,7 +181,7 @@ const char* AcceptedBy(const Resolution& found) {
 bool IsStillUnknown(const HostedRecipients::Parts& parts, const smtp::Path& address,
                     const UnknownRecipient& asked) {
   const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
-  if (policy->Hosted(asked.domain->name) != asked.domain) return false;
+  if (policy->Accepting(asked.address.domain_key) != asked.domain) return false;
   const absl::StatusOr<Resolution> found =
       ResolveRecipient(address, *policy, StoredLists(parts.tables.reader()));
   return found.ok() && found->unlisted &&
@@ -188,7 +202,7 @@ std::unique_ptr<smtp::SessionCheck> HostedRecipients::Open(
 bool HostedRecipients::Concerns(const smtp::CheckQuestion& question) const {
   if (question.stage != smtp::CheckStage::kRcpt || question.redirected) return false;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  if (policy->Hosted(question.rcpt.recipient.domain_key) != nullptr) return true;
+  if (policy->Accepting(question.rcpt.recipient.domain_key) != nullptr) return true;
   // The domain may be hosted without this node knowing it yet.
   return question.relay_denied &&
          (!policy->hosted_domains()->empty() || !parts_.tables.CheckCurrent().ok());
@@ -211,7 +225,7 @@ void HostedRecipients::Read(RecipientQuery query, Done done, bool current) {
 void HostedRecipients::Judge(RecipientQuery query, Done done, bool current) {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   RecipientDecision decision;
-  if (policy->Hosted(query.address.domain_key) == nullptr) {
+  if (policy->Accepting(query.address.domain_key) == nullptr) {
     if (!current) return Read(std::move(query), std::move(done), /*current=*/true);
     decision.hosted = false;
     return done(std::move(decision));
@@ -221,9 +235,9 @@ void HostedRecipients::Judge(RecipientQuery query, Done done, bool current) {
                        query.explain ? &decision.steps : nullptr);
   if (!found.ok()) return done(DeferredDecision(found.status(), "alias"));
   const smtp::Path& first = found->targets.front();
-  const HostedDomain* const domain = policy->Hosted(first.domain_key);
+  const HostedDomain* const domain = policy->Accepting(first.domain_key);
   const bool unknown = found->unlisted && !query.trusted;
-  bool asks = unknown && domain->profile->verify == RecipientVerification::kAskPrimary;
+  bool asks = unknown && IsVerified(*domain, first.domain_key);
   if (unknown && !asks && found->has_list && (query.sender == "" || query.explain)) {
     asks = IsSignedReturnPath(first, *policy, parts_.tables.reader());
     if (asks)
@@ -232,9 +246,9 @@ void HostedRecipients::Judge(RecipientQuery query, Done done, bool current) {
           "refused.");
   }
   const bool unlisted = unknown && !asks && found->has_list;
-  decision.refusal = unlisted ? smtp::Reply(550, {5, 1, 1}, smtp::RefusalReason::kUnknownRecipient,
-                                            "No such user here")
-                              : LimitRefusal(parts_.hooks, *policy, query, found->targets);
+  decision.refusal = unlisted
+                         ? smtp::UnknownRecipientReply(domain->profile->defer_unknown_recipients)
+                         : LimitRefusal(parts_.hooks, *policy, query, found->targets);
   if (decision.refusal) {
     if (!current) return Read(std::move(query), std::move(done), /*current=*/true);
     decision.decided_by = unlisted ? "recipient list" : "limits of the primary";
@@ -247,7 +261,7 @@ void HostedRecipients::Judge(RecipientQuery query, Done done, bool current) {
   }
   decision.decided_by = AcceptedBy(*found);
   if (found->aliased) decision.targets = found->targets;
-  if (asks && policy->PrimaryFor(first.local_part, first.domain_key, query.sender) == nullptr) {
+  if (asks && !CanBeProbed(*policy, first, query.sender)) {
     decision.steps.emplace_back("It has a route of its own, so the primary is not asked.");
     asks = false;
   }

@@ -5,7 +5,8 @@
 //   in a recipient list, or postmaster   accepted                         accepted
 //   unlisted, with ASK_PRIMARY           as the RecipientVerifier says    accepted
 //   unlisted, domain without a list      accepted                         accepted
-//   unlisted otherwise                   550 5.1.1                        accepted
+//   unlisted otherwise                   550 5.1.1, or 450 by the profile accepted
+//   in an included subdomain             as the RecipientVerifier says    accepted
 //
 // All clients are refused what the primary is known to refuse (primary_limits.h). One reply that
 // answers for several mailboxes, of an alias or of the content, does so only if it holds for all.

@@ -104,6 +104,12 @@ absl::StatusOr<bool> IsListedRecipient(const TableReader& reader, std::string_vi
   return found.row.has_value();
 }
 
+std::string ListDomainOf(const HostedDomain& domain, std::string_view address) {
+  if (!domain.profile->include_subdomains) return domain.name;
+  const std::string name = smtp::DomainKey(address.substr(address.rfind('@') + 1)).value_or("");
+  return name.ends_with("." + domain.name) ? name : domain.name;
+}
+
 bool IsRoleAddress(std::string_view address) {
   const std::string local = smtp::ToLowerAscii(address.substr(0, address.rfind('@')));
   return local == "postmaster" || local == "abuse" || local == "root" || local == "mailer-daemon";

@@ -52,6 +52,14 @@ ListLookup StoredLists(const TableReader& reader);
 absl::StatusOr<bool> IsListedRecipient(const TableReader& reader, std::string_view domain,
                                        std::string_view local_part, std::string_view delimiter);
 
+// Whether unlisted addresses at `name`, which is `domain` or one of its subdomains, are verified.
+inline bool IsVerified(const HostedDomain& domain, std::string_view name) {
+  return domain.profile->verify == RecipientVerification::kAskPrimary || name != domain.name;
+}
+
+// The name of the lists for an address of `domain`: that of its subdomain, if it is in one.
+std::string ListDomainOf(const HostedDomain& domain, std::string_view address);
+
 // Whether a freshly installed server accepts the address, or local part, without any mailbox.
 bool IsRoleAddress(std::string_view address);
 // Up to `count` ASCII local parts that the primary has confirmed or that are listed, for probes.

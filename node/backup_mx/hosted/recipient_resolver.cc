@@ -22,7 +22,7 @@ class AliasExpansion {
 
   // `must_exist`: the sender chose the local part, not an operator.
   absl::Status Expand(const smtp::Path& address, bool must_exist, size_t depth) {
-    if (policy_.Hosted(address.domain_key) == nullptr) {
+    if (policy_.Accepting(address.domain_key) == nullptr) {
       return MakeStatus(absl::StatusCode::kFailedPrecondition,
                         "the alias target {} is not in a hosted domain", address.mailbox());
     }
@@ -88,7 +88,7 @@ class AliasExpansion {
                                  std::string_view* key) const {
     HOLDFAST_ASSIGN_OR_RETURN(ListEntry entry, lookup_(table, domain, *key));
     const std::string_view base =
-        smtp::WithoutExtension(*key, policy_.Hosted(domain)->profile->recipient_delimiter);
+        smtp::WithoutExtension(*key, policy_.Accepting(domain)->profile->recipient_delimiter);
     if (entry.value || !entry.has_list || base.size() == key->size()) return entry;
     *key = base;
     return lookup_(table, domain, base);
@@ -169,7 +169,7 @@ absl::StatusOr<Resolution> ResolveRecipient(const smtp::Path& address, const Pol
 
 absl::StatusOr<bool> IsRefusedByList(const smtp::Path& address, const PolicySnapshot& policy,
                                      const TableReader& reader) {
-  const HostedDomain* const domain = policy.Hosted(address.domain_key);
+  const HostedDomain* const domain = policy.hosted_domains()->Find(address.domain_key);
   if (domain == nullptr || domain->profile->verify != RecipientVerification::kListOnly ||
       smtp::IsPostmaster(address.local_part)) {
     return false;

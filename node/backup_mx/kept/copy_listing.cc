@@ -25,7 +25,8 @@ class CopyMerge {
   absl::Status AddGroup(const queue::TablesReader& rows) {
     if (selection_.is_indexed_by_id()) {
       for (const queue::QueueId& id : selection_.queue_ids) AddMessage(rows, id);
-    } else if (!selection_.domains.empty() && selection_.domains.size() <= kMergedDomainsMax) {
+    } else if (!selection_.domains.empty() && selection_.domains.size() <= kMergedDomainsMax &&
+               selection_.subdomains_by == nullptr) {
       for (const std::string& domain : selection_.domains) AddDomain(rows, domain);
     } else {
       HOLDFAST_ASSIGN_OR_RETURN(const auto totals, queue::ReadKeptTotals(rows));

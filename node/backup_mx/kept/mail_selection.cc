@@ -81,12 +81,34 @@ absl::StatusOr<std::vector<std::string>> DomainsOf(const admin::KeptSelection& a
   return domains;
 }
 
+bool HasDestination(const MailSelection& selection, const std::string& destination) {
+  if (std::ranges::binary_search(selection.domains, destination)) return true;
+  if (selection.subdomains_by == nullptr) return false;
+  const HostedDomain* const parent = selection.subdomains_by->Hosted(destination);
+  return parent != nullptr && std::ranges::binary_search(selection.domains, parent->name);
+}
+
+// The selected domains, and their subdomains of which this group has kept copies. Sorted.
+std::vector<std::string> KeptDestinations(const queue::TablesReader& rows,
+                                          const MailSelection& selection) {
+  if (selection.subdomains_by == nullptr) return selection.domains;
+  std::set<std::string> names(selection.domains.begin(), selection.domains.end());
+  const queue::KeyRange all =
+      queue::PrefixRange(queue::FamilyPrefix(queue::KeyFamily::kKeptDestination));
+  rows.Scan(all.from, all.to, std::numeric_limits<size_t>::max(),
+            [&](std::string_view key, std::string_view) {
+              const std::optional<std::string> name = queue::DecodeKeptDestinationKey(key);
+              if (name && HasDestination(selection, *name)) names.insert(*name);
+              return true;
+            });
+  return {names.begin(), names.end()};
+}
+
 absl::Status NarrowToRecipient(const std::string& written, MailSelection* selection) {
   const std::optional<std::string> key = WrittenSender(written);
   if (!key || key->starts_with('@')) return AtField("recipient", InvalidName("recipient", written));
   const std::string domain = key->substr(key->rfind('@') + 1);
-  const std::vector<std::string>& domains = selection->domains;
-  if (!domains.empty() && !std::binary_search(domains.begin(), domains.end(), domain)) {
+  if (!selection->domains.empty() && !HasDestination(*selection, domain)) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,
                       "the recipient {} is in none of the selected domains", *key);
   }
@@ -222,7 +244,7 @@ struct CopyScan {
 
 void ScanCopies(const queue::TablesReader& rows, std::string_view cursor, CopyScan& scan) {
   const MailSelection& selection = scan.selection;
-  for (const std::string& domain : selection.domains) {
+  for (const std::string& domain : KeptDestinations(rows, selection)) {
     const queue::KeyRange range = queue::CopiesOf(domain, selection.since_us, selection.until_us);
     if (!scan.Read(rows, range, cursor)) break;
   }
@@ -284,8 +306,7 @@ absl::StatusOr<MailPage> SelectCopies(const queue::TablesReader& rows,
 }
 
 bool WaitsFor(const MailSelection& selection, const command::Recipient& recipient) {
-  const std::vector<std::string>& domains = selection.domains;
-  return std::binary_search(domains.begin(), domains.end(), recipient.destination()) &&
+  return HasDestination(selection, recipient.destination()) &&
          HasRecipient(selection, recipient.address());
 }
 
@@ -383,8 +404,7 @@ absl::StatusOr<admin::KeptCopy> DescribeCopy(const queue::TablesReader& rows,
                                              const MailSelection& selection,
                                              const queue::CopyKey& key) {
   const absl::Status unselected = absl::NotFoundError("");
-  if (!selection.domains.empty() &&
-      !std::ranges::binary_search(selection.domains, key.destination)) {
+  if (!selection.domains.empty() && !HasDestination(selection, key.destination)) {
     return unselected;
   }
   HOLDFAST_ASSIGN_OR_RETURN(const queue::rows::CopyRow row, queue::ReadCopy(rows, key));
@@ -418,6 +438,12 @@ absl::StatusOr<MailSelection> ResolveSelection(const admin::KeptSelection& asked
                                                const PolicySnapshot& policy) {
   MailSelection selection;
   HOLDFAST_ASSIGN_OR_RETURN(selection.domains, DomainsOf(asked, policy));
+  const auto includes_subdomains = [&policy](const std::string& name) {
+    const HostedDomain* const domain = policy.hosted_domains()->Find(name);
+    return domain != nullptr && domain->profile->include_subdomains;
+  };
+  if (std::ranges::any_of(selection.domains, includes_subdomains))
+    selection.subdomains_by = policy.WithoutPauses();
   if (!asked.recipient().empty()) {
     HOLDFAST_RETURN_IF_ERROR(NarrowToRecipient(asked.recipient(), &selection));
   }
@@ -507,7 +533,7 @@ absl::Status AddReach(const queue::TablesReader& rows, const MailSelection& sele
       NoteOldest(period.oldest_us(), reach);
     }
   }
-  for (const std::string& domain : selection.domains) {
+  for (const std::string& domain : KeptDestinations(rows, selection)) {
     HOLDFAST_ASSIGN_OR_RETURN(const queue::rows::KeptDestinationRow row,
                               queue::ReadKeptDestination(rows, domain));
     reach->copies += row.copies();

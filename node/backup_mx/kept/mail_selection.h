@@ -53,6 +53,9 @@ struct MailSelection {
   std::string cause;
   std::string failed_in_job;
 
+  // Set if some of `domains` include their subdomains, which are then selected too.
+  std::shared_ptr<const PolicySnapshot> subdomains_by;
+
   // Only dead letters have an index by queue id.
   bool is_indexed_by_id() const {
     return !queue_ids.empty() && (kind == Kind::kFailed || kind == Kind::kNone);

@@ -192,7 +192,8 @@ void MailSurvey::AddHosted(const DomainSurvey::Unit& unit, const queue::rows::Un
 
 DomainSurvey* MailSurvey::DomainOf(const std::string& name) {
   const bool fits = domains_.size() < kSurveyedDomainsMax || domains_.contains(name);
-  return fits || options_.policy->Hosted(name) != nullptr ? &domains_[name] : nullptr;
+  return fits || options_.policy->hosted_domains()->Find(name) != nullptr ? &domains_[name]
+                                                                          : nullptr;
 }
 
 }  // namespace holdfast::node

@@ -1,6 +1,7 @@
 #include "node/backup_mx/outage/etrn.h"
 
 #include "base/text.h"
+#include "node/replication/control/domain_patterns.h"
 #include "node/replication/control/hosted_domains.h"
 
 namespace holdfast::node {
@@ -8,7 +9,8 @@ namespace {
 
 class EtrnCheck final : public smtp::SessionCheck {
  public:
-  EtrnCheck(const PolicyHolder& policy, OutageStatus& status) : policy_(policy), status_(status) {}
+  EtrnCheck(const PolicyHolder& policy, bool with_relay_domains, OutageStatus& status)
+      : policy_(policy), with_relay_domains_(with_relay_domains), status_(status) {}
 
   bool OffersEtrn() override { return true; }
   bool Wants(const smtp::CheckQuestion& question) override {
@@ -23,17 +25,20 @@ class EtrnCheck final : public smtp::SessionCheck {
   smtp::Reply ReplyFor(const std::string& name) {
     const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
     const HostedDomain* const domain = policy->Hosted(name);
-    if (domain == nullptr) {
+    const bool is_relayed =
+        with_relay_domains_ && FindByDomain(policy->settings().relay_domains, name) != nullptr;
+    if (!is_relayed && policy->Accepting(name) == nullptr) {
       return {459,
               {4, 7, 1},
               smtp::RefusalReason::kLimits,
               format("ETRN for {} is not allowed: not a hosted domain", name)};
     }
-    status_.RequestProbe(*domain);
+    status_.RequestProbe(domain == nullptr ? name : domain->name);
     return {250, {2, 0, 0}, format("Queuing for {} started", name)};
   }
 
   const PolicyHolder& policy_;
+  const bool with_relay_domains_;
   OutageStatus& status_;
 };
 
@@ -41,8 +46,11 @@ class EtrnCheck final : public smtp::SessionCheck {
 
 std::unique_ptr<smtp::SessionCheck> EtrnChecks::Open(const smtp::ClientFacts&, bool,
                                                      const boost::asio::any_io_executor&) {
-  if (policy_.Current()->hosted_domains()->empty()) return nullptr;
-  return std::make_unique<EtrnCheck>(policy_, status_);
+  const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
+  const bool with_relay_domains =
+      level_.Has(Feature::kRelayDomainEtrn) && !policy->settings().relay_domains.empty();
+  if (!with_relay_domains && policy->hosted_domains()->empty()) return nullptr;
+  return std::make_unique<EtrnCheck>(policy_, with_relay_domains, status_);
 }
 
 }  // namespace holdfast::node

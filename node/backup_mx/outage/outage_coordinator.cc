@@ -1,4 +1,5 @@
 #include "node/backup_mx/outage/outage_coordinator.h"
+#include "node/backup_mx/outage/etrn.h"
 
 #include <algorithm>
 #include <utility>
@@ -312,8 +313,7 @@ void OutageCoordinator::DeleteOldRows(const PrimaryIndex& index, TableBatch* bat
       batch->Delete(kOutageTable, kRampsList, name);
   }
   for (const auto& [name, at] : rows_.etrn) {
-    const HostedDomain* const domain = index.hosted->Find(name);
-    if (!batch->full() && (domain == nullptr || now > at + 2 * domain->profile->probe_interval)) {
+    if (!batch->full() && now > at + 2 * EtrnInterval(index.hosted->Find(name))) {
       batch->Delete(kOutageTable, kEtrnList, name);
     }
   }

@@ -7,15 +7,18 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/backup_mx/outage/etrn.h"
 #include "node/backup_mx/outage/refusal_guard.h"
 #include "node/outbound/delivery/connect_probe.h"
 #include "node/outbound/limits/route_selector.h"
 #include "node/replication/groups/group_tables.h"
 #include "proto/command.pb.h"
+#include "queue/state/rows.h"
 
 namespace holdfast::node {
 namespace {
 
+constexpr size_t kUnhostedEtrnPerStepMax = 500;
 constexpr absl::Duration kOutageStep = absl::Milliseconds(500);
 // Finds the changes that have no event, such as a message that arrives held.
 constexpr absl::Duration kTotalsRescan = absl::Minutes(10);
@@ -34,13 +37,6 @@ bool MayBeRetried(const PrimaryState& state) {
   return state.retry_at != kNotYet && state.phase != PrimaryPhase::kFailing && !state.paused();
 }
 
-void AddToSweep(const OutageStatus& status, const PrimaryDomains& primary, absl::Time before,
-                ReturnSweep* sweep) {
-  for (const HostedDomain* domain : primary.domains) {
-    if (status.WaitingOf(domain->name).messages > 0) sweep->Add(domain->name, before);
-  }
-}
-
 }  // namespace
 
 OutageService::OutageService(OutageParts parts, queue::AttemptPermits& permits, NextHops& next_hops)
@@ -48,8 +44,13 @@ OutageService::OutageService(OutageParts parts, queue::AttemptPermits& permits, 
       permits_(permits),
       next_hops_(next_hops),
       coordinator_(parts_, rows_),
-      totals_(parts_.queue_groups, [this](const std::string& domain, const QueuedMail& total) {
+      domain_totals_([this](const std::string& domain, const QueuedMail& total) {
         parts_.status.SetWaiting(domain, total);
+      }),
+      totals_(parts_.queue_groups, [this](const std::string& name, const QueuedMail& total) {
+        const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+        const HostedDomain* const domain = policy->Hosted(name);
+        domain_totals_.Set(name, domain == nullptr ? name : domain->name, total);
       }) {
   for (uint32_t group = 1; group <= parts_.queue_groups; ++group) {
     groups_.push_back({parts_.groups.Rows(GroupId{group})});
@@ -85,6 +86,7 @@ void OutageService::OnRow(const TableUpdate::Row& row) {
     const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
     const HostedDomain* const domain = policy->Hosted(row.key);
     if (row.value && domain != nullptr) coordinator_.OnEtrn(*domain);
+    if (row.value && domain == nullptr) RetryDestination(*policy, row.key);
     return;
   }
   if (row.list != kPrimariesList) return;
@@ -147,16 +149,21 @@ void OutageService::OnDeferred(QueueGroup& group, const HostedDomain& domain,
   const PrimaryDeferral found =
       ClassifyDeferral(smtp::RecordedReply(reply.code, reply.enhanced, reply.text, reply.remote),
                        parts_.policy.Current()->settings().reply_rules, deferred.rule);
-  const DeferralKind deferral = found.kind;
+  DeferralKind deferral = found.kind;
+  // During an outage, a client can make up a subdomain. The primary is right not to relay for it.
+  if (deferral == DeferralKind::kRelay && deferred.destination != domain.name &&
+      !IsKnown(domain, deferred.address)) {
+    deferral = DeferralKind::kMailbox;
+  }
   if (deferral == DeferralKind::kUnreachable) parts_.status.NoteFailure(domain.primary, started);
   // The sweep has missed an attempt that was in progress at the return.
   const std::shared_ptr<const PrimaryState> state = parts_.status.StateOf(domain.primary);
   if (group.leads && MayBeRetried(*state) && started < state->retry_at) {
-    group.sweep.Add(domain.name, state->retry_at);
+    group.sweep.Add(deferred.destination, state->retry_at);
   }
   if (const auto moved = moved_.find(domain.name);
       group.leads && moved != moved_.end() && started < moved->second) {
-    group.sweep.Add(domain.name, moved->second);
+    group.sweep.Add(deferred.destination, moved->second);
   }
   if (!coordinator_.leading()) return;
   const std::string text = reply.code == 0 ? reply.text : format("{} {}", reply.code, reply.text);
@@ -172,8 +179,8 @@ void OutageService::OnDeferred(QueueGroup& group, const HostedDomain& domain,
 
 bool OutageService::IsKnown(const HostedDomain& domain, std::string_view address) const {
   const absl::StatusOr<bool> listed =
-      IsListedRecipient(parts_.tables.reader(), domain.name, address.substr(0, address.rfind('@')),
-                        domain.profile->recipient_delimiter);
+      IsListedRecipient(parts_.tables.reader(), ListDomainOf(domain, address),
+                        address.substr(0, address.rfind('@')), domain.profile->recipient_delimiter);
   return listed.value_or(true) || parts_.status.WasVerified(domain, address);
 }
 
@@ -195,6 +202,7 @@ void OutageService::AddDoubts(const AttemptTask& task, const queue::MessageView&
   GuardView view{*state, primary == nullptr ? OutageTimes() : primary->times,
                  parts_.status.FailedAt(domain->primary), parts_.tables.CheckCurrent().ok(),
                  policy->settings().reply_rules};
+  if (task.destination != domain->name) view.parent = domain->name;
   if (parts_.level.Has(Feature::kPrimaryFaults)) {
     view.is_known = [&](std::string_view address) { return IsKnown(*domain, address); };
   }
@@ -213,7 +221,9 @@ void OutageService::OnVerdict(const AttemptVerdict& verdict) {
 
 void OutageService::Tick() {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  if (index_ == nullptr && policy->hosted_domains()->empty()) return;
+  if (index_ == nullptr && policy->hosted_domains()->empty() && rows_.etrn.empty()) {
+    return WriteEtrnRequests();
+  }
   const absl::Duration now = parts_.clock.SinceBoot();
   const bool step = index_ == nullptr || now >= next_step_;
   coordinator_.SetLeading(parts_.tables.leads() && parts_.policy.known());
@@ -236,7 +246,7 @@ void OutageService::Tick() {
   if (!totals_.complete()) return;
   for (uint32_t group = 1; group <= groups_.size(); ++group) FollowGroup(GroupId{group}, *index_);
   if (step) {
-    WriteEtrnRequests(*index_);
+    WriteEtrnRequests();
     coordinator_.Step();
   }
   coordinator_.SendNotices();
@@ -276,7 +286,7 @@ void OutageService::FollowReturns(const PrimaryIndex& index) {
     if (std::exchange(retried, state.retry_at) == state.retry_at) continue;
     EndBackoffs(*primary);
     for (QueueGroup& group : groups_) {
-      if (group.leads) AddToSweep(parts_.status, *primary, state.retry_at, &group.sweep);
+      if (group.leads) AddToSweep(*primary, state.retry_at, &group.sweep);
     }
   }
 }
@@ -292,7 +302,9 @@ void OutageService::FollowMoves(const PrimaryIndex& former, const PrimaryIndex& 
       has_moved = true;
       moved_[domain->name] = now;
       for (QueueGroup& group : groups_) {
-        if (group.leads) group.sweep.Add(domain->name, now);
+        if (!group.leads) continue;
+        for (const std::string& one : domain_totals_.DestinationsOf(domain->name))
+          group.sweep.Add(one, now);
       }
     }
     if (has_moved) EndBackoffs(primary);
@@ -302,12 +314,42 @@ void OutageService::FollowMoves(const PrimaryIndex& former, const PrimaryIndex& 
 void OutageService::EndBackoffs(const PrimaryDomains& primary) {
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   for (const HostedDomain* domain : primary.domains) {
-    permits_.WakeUp(queue::LimitKey::Destination(domain->name));
+    for (const std::string& one : domain_totals_.DestinationsOf(domain->name))
+      permits_.WakeUp(queue::LimitKey::Destination(one));
   }
   const HostedDomain& first = *primary.domains.front();
   permits_.route_backoffs().WakeUp(BackoffKey(*first.route, first.name));
   if (const auto next_hop = next_hops_.For(*policy, first.name)) permits_.WakeUp(next_hop->key);
   permits_.WakeUp(queue::LimitKey::NextHop(primary.next_hop));
+}
+
+void OutageService::AddToSweep(const std::string& domain, absl::Time before,
+                               ReturnSweep* sweep) const {
+  if (parts_.status.WaitingOf(domain).messages == 0) return;
+  for (const std::string& one : domain_totals_.DestinationsOf(domain)) sweep->Add(one, before);
+}
+
+void OutageService::AddToSweep(const PrimaryDomains& primary, absl::Time before,
+                               ReturnSweep* sweep) const {
+  for (const HostedDomain* domain : primary.domains) AddToSweep(domain->name, before, sweep);
+}
+
+void OutageService::RetryDestination(const PolicySnapshot& policy, const std::string& destination) {
+  const auto asked = rows_.etrn.find(destination);
+  if (asked == rows_.etrn.end()) return;
+  permits_.WakeUp(queue::LimitKey::Destination(destination));
+  permits_.route_backoffs().WakeUp(BackoffKey(policy.RouteFor(destination), destination));
+  if (const auto next_hop = next_hops_.For(policy, destination)) permits_.WakeUp(next_hop->key);
+  for (QueueGroup& group : groups_) {
+    if (group.leads) group.sweep.Add(destination, asked->second);
+  }
+}
+
+bool OutageService::HasMail(const std::string& destination) const {
+  return std::ranges::any_of(groups_, [&](const QueueGroup& group) {
+    const auto row = queue::ReadDestination(GroupReader(*group.rows), destination);
+    return row.ok() && row->ready_units() > 0;
+  });
 }
 
 void OutageService::FollowGroup(GroupId id, const PrimaryIndex& index) {
@@ -319,10 +361,13 @@ void OutageService::FollowGroup(GroupId id, const PrimaryIndex& index) {
     for (const auto& [name, row] : rows_.primaries) {
       const PrimaryDomains* const primary = index.Find(name);
       if (!leads || primary == nullptr || !MayBeRetried(*row.state)) continue;
-      AddToSweep(parts_.status, *primary, row.state->retry_at, &group.sweep);
+      AddToSweep(*primary, row.state->retry_at, &group.sweep);
+    }
+    for (const auto& [name, at] : rows_.etrn) {
+      if (leads && index.hosted->Find(name) == nullptr) group.sweep.Add(name, at);
     }
     for (const auto& [domain, at] : moved_) {
-      if (leads && parts_.status.WaitingOf(domain).messages > 0) group.sweep.Add(domain, at);
+      if (leads) AddToSweep(domain, at, &group.sweep);
     }
   }
   if (group.sweep.empty() || group.retrying) return;
@@ -351,20 +396,27 @@ void OutageService::ProposeRetry(GroupId id, ReturnSweep::Batch batch) {
       });
 }
 
-void OutageService::WriteEtrnRequests(const PrimaryIndex& index) {
+void OutageService::WriteEtrnRequests() {
+  const std::set<std::string> names = parts_.status.TakeProbeRequests();
+  if (names.empty()) return;
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   const absl::Time now = parts_.clock.Now();
   TableBatch batch;
-  for (const std::string& name : parts_.status.TakeProbeRequests()) {
-    const HostedDomain* const domain = index.hosted->Find(name);
+  size_t unhosted = 0;
+  for (const std::string& name : names) {
+    const HostedDomain* const domain = policy->hosted_domains()->Find(name);
+    // Under a wildcard there is no end of names, and each costs a read in every group.
+    if (domain == nullptr && ++unhosted > kUnhostedEtrnPerStepMax) continue;
     // Anyone may send ETRN, so it must not cost a log entry unless it can have an effect.
-    if (domain == nullptr || parts_.status.WaitingOf(name).messages == 0 ||
-        parts_.status.StateOf(domain->primary)->PauseFor(name) != nullptr) {
-      continue;
-    }
+    const bool has_effect =
+        domain == nullptr ? parts_.level.Has(Feature::kRelayDomainEtrn) && HasMail(name)
+                          : parts_.status.WaitingOf(name).messages > 0 &&
+                                parts_.status.StateOf(domain->primary)->PauseFor(name) == nullptr;
+    if (!has_effect) continue;
     const auto last = rows_.etrn.find(name);
-    if (last != rows_.etrn.end() && now < last->second + domain->profile->probe_interval) continue;
+    if (last != rows_.etrn.end() && now < last->second + EtrnInterval(domain)) continue;
     if (batch.full()) {
-      parts_.status.RequestProbe(*domain);
+      parts_.status.RequestProbe(name);
       continue;
     }
     rows_.etrn[name] = now;

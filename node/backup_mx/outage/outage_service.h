@@ -7,7 +7,7 @@
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything given outlives it. Stop the apply context before destroying it.
-// Limits:   does nothing while no domain is hosted.
+// Limits:   does nothing until a domain is hosted, or ETRN is received.
 #pragma once
 
 #include <absl/time/time.h>
@@ -20,6 +20,7 @@
 #include <string>
 #include <vector>
 
+#include "node/backup_mx/outage/domain_totals.h"
 #include "node/backup_mx/outage/outage_coordinator.h"
 #include "node/backup_mx/outage/return_sweep.h"
 #include "node/backup_mx/outage/waiting_totals.h"
@@ -66,15 +67,22 @@ class OutageService {
   // Makes the mail of domains due that have another primary than in `former`.
   void FollowMoves(const PrimaryIndex& former, const PrimaryIndex& index);
   void EndBackoffs(const PrimaryDomains& primary);
+  // Adds the domain and its subdomains, if they have mail.
+  void AddToSweep(const std::string& domain, absl::Time before, ReturnSweep* sweep) const;
+  void AddToSweep(const PrimaryDomains& primary, absl::Time before, ReturnSweep* sweep) const;
+  // After ETRN for a domain that has no primary.
+  void RetryDestination(const PolicySnapshot& policy, const std::string& destination);
+  bool HasMail(const std::string& destination) const;
   void FollowGroup(GroupId id, const PrimaryIndex& index);
   void ProposeRetry(GroupId id, ReturnSweep::Batch batch);
-  void WriteEtrnRequests(const PrimaryIndex& index);
+  void WriteEtrnRequests();
 
   const OutageParts parts_;
   queue::AttemptPermits& permits_;
   NextHops& next_hops_;
   OutageRows rows_;
   OutageCoordinator coordinator_;
+  DomainTotals domain_totals_;
   WaitingTotals totals_;
   std::vector<QueueGroup> groups_;             // Index i belongs to queue group i + 1.
   std::map<std::string, absl::Time> retried_;  // The PrimaryState::retry_at that was acted on.

@@ -371,9 +371,9 @@ bool OutageStatus::WasVerified(const HostedDomain& domain, std::string_view addr
   return verified != nullptr && verified(domain, address);
 }
 
-void OutageStatus::RequestProbe(const HostedDomain& domain) {
+void OutageStatus::RequestProbe(const std::string& domain) {
   MutexLock lock(mutex_);
-  probe_requests_.insert(domain.name);
+  probe_requests_.insert(domain);
 }
 
 std::set<std::string> OutageStatus::TakeProbeRequests() {

@@ -147,7 +147,7 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
   const BounceStreaks& bounces() const { return bounces_; }
 
   // For ETRN.
-  void RequestProbe(const HostedDomain& domain);
+  void RequestProbe(const std::string& domain);
 
   // For OutageService.
   void SetClock(const Clock& clock) { clock_ = &clock; }

@@ -73,7 +73,7 @@ absl::Time DoubtEnd(const GuardView& view, const queue::rows::UnitRow& unit,
   // Other words may be about the sender or this node, which a success of other mail does not test.
   // They are refuted by address, when a probe gets them for that mailbox alone.
   const bool denied = last.cause == smtp::ReplyCause::kNoSuchRecipient;
-  const auto refuted = view.state.refuted.find(NameHash(denied ? unit.destination() : address));
+  const auto refuted = view.state.refuted.find(NameHash(denied ? view.DomainOf(unit) : address));
   if (refuted != view.state.refuted.end() &&
       refuted->second >= absl::FromUnixMicros(unit.last_started_us())) {
     return kNotYet;
@@ -96,7 +96,7 @@ void GuardRefusals(const GuardView& view, const queue::rows::UnitRow& unit,
     if (!NeedsGuard(report.outcomes[i])) continue;
     const PrimaryDeferral last = LastDeferralOf(view, unit, recipients[i].index);
     const RefusalEvidence evidence = EvidenceOf(view, unit, last.kind, report.started);
-    const bool is_final = IsRefusalFinal(view.state, unit.destination(), evidence);
+    const bool is_final = IsRefusalFinal(view.state, view.DomainOf(unit), evidence);
     // A name that is missing from DNS, a refused connection or a full disk is not a verdict.
     const bool is_outage = report.outcomes[i].phase <= smtp::Phase::kGreeting ||
                            report.outcomes[i].answer.meaning.IsCertainly(smtp::ReplyCause::kServer);
@@ -120,7 +120,7 @@ void GuardRefusals(const GuardView& view, const queue::rows::UnitRow& unit,
       const bool is_guarded = report.ended < view.state.guard_until;
       // Only mail that is due can test a pause.
       const bool may_test =
-          view.state.PauseFor(unit.destination()) != nullptr ||
+          view.state.PauseFor(view.DomainOf(unit)) != nullptr ||
           (is_guarded && MayBeDoubted(view, recipients[i], report.outcomes[i].answer));
       // A primary that stays undecided must not keep mail for ever.
       doubt = {is_final ? kStateUnknown : kReturning,

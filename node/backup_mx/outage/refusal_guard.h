@@ -29,6 +29,11 @@ struct GuardView {
   smtp::ReplyRules rules = {};
   // Whether an address is listed or verified. Null below Feature::kPrimaryFaults.
   std::function<bool(std::string_view address)> is_known = nullptr;
+  std::string_view parent = {};  // The hosted domain, if the destination is a subdomain of it.
+
+  std::string_view DomainOf(const queue::rows::UnitRow& unit) const {
+    return parent.empty() ? std::string_view(unit.destination()) : parent;
+  }
 };
 
 // Sets the doubts in `facts`. `unit` is the row from before the attempt, and `recipients` are those

@@ -79,7 +79,8 @@ void WaitingTotals::Scan(Group& group, const queue::TablesReader& reader,
     if (!domain) return true;
     last = *std::move(domain);
     queue::rows::DestinationRow row;
-    if (hosted.Find(last) == nullptr || !queue::DecodeRow(value, &row).ok()) return true;
+    if (hosted.Find(last) == nullptr && hosted.FindParent(last) == nullptr) return true;
+    if (!queue::DecodeRow(value, &row).ok()) return true;
     const auto known = group.domains.find(last);
     const auto touched = group.touched.find(last);
     absl::Time seen = known == group.domains.end() ? kNotYet : known->second.oldest;

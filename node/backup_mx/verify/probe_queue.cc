@@ -87,9 +87,7 @@ bool ProbeQueue::TryStart(const std::string& name, Primary& primary, Waiting& pr
   };
   parts_.run(permit.key.text(), slot, std::move(probe.task),
              [&apply = parts_.apply, finish](const PrimaryProbeReport& report) {
-               apply.Post([finish, result = JudgeProbe(report.recipients, report.failure)] {
-                 finish(result);
-               });
+               apply.Post([finish, result = JudgeProbe(report)] { finish(result); });
              });
   return true;
 }

@@ -42,4 +42,16 @@ RcptProbeResult JudgeProbe(const std::vector<smtp::RecipientOutcome>& outcomes,
   return result;
 }
 
+RcptProbeResult JudgeProbe(const PrimaryProbeReport& report) {
+  // Anyone can make up subdomains, so one that does not exist is no outage.
+  if (report.has_no_host) {
+    return {RcptProbeResult::Kind::kAnswered,
+            "",
+            {{AddressResult::Kind::kNoSuchAddress, report.failure}}};
+  }
+  RcptProbeResult result = JudgeProbe(report.recipients, report.failure);
+  result.by_backup = report.by_backup;
+  return result;
+}
+
 }  // namespace holdfast::node

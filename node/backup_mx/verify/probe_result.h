@@ -10,6 +10,8 @@
 
 namespace holdfast::node {
 
+struct PrimaryProbeReport;
+
 struct AddressResult {
   enum class Kind {
     kAccepted,
@@ -31,10 +33,12 @@ struct RcptProbeResult {
   Kind kind = Kind::kNotAsked;
   std::string reason;                    // Unless kAnswered.
   std::vector<AddressResult> addresses;  // If kAnswered: in the order in which they were sent.
+  bool by_backup = false;                // See PrimaryProbeReport.
 };
 
 // `outcomes` and `failure` are those of a PrimaryProbeReport.
 RcptProbeResult JudgeProbe(const std::vector<smtp::RecipientOutcome>& outcomes,
                            const std::string& failure);
+RcptProbeResult JudgeProbe(const PrimaryProbeReport& report);
 
 }  // namespace holdfast::node

@@ -154,6 +154,7 @@ RcptDecision VerificationCore::Conclude(const VerificationFacts& domain, const P
   }
   const AddressResult& first = result.addresses.front();
   if (first.kind == AddressKind::kAccepted) {
+    if (result.by_backup) return {RcptBasis::kAcceptedByBackup, first.reply};
     return {AcceptsAll(domain) ? RcptBasis::kCatchAll : RcptBasis::kConfirmedNow, first.reply};
   }
   if (!DeniesAddress(domain, first)) return {RcptBasis::kUnclear, first.reply};
@@ -187,6 +188,7 @@ VerifiedRowChanges VerificationCore::Learn(const VerificationFacts& domain, cons
   if (result.kind == RcptProbeResult::Kind::kAway) primary.away = result.reason;
   if (result.kind != RcptProbeResult::Kind::kAnswered) return {};
   primary.away.reset();
+  if (result.by_backup) return {};
   primary.answered = now.since_boot;
 
   VerifiedRowChanges rows;
@@ -220,6 +222,10 @@ VerifiedRowChanges VerificationCore::Learn(const VerificationFacts& domain, cons
         rows[{kVerifiedTable, domain.name, address.key}] = std::nullopt;
     }
   }
+  if (domain.parent.empty() || domain.check) return rows;
+  // Clients choose the names of subdomains, so only one with a mailbox gets rows.
+  if (!selective || !domain.parent_has_room || !FindsAMailbox(plan, result)) return {};
+  rows[{kSubdomainsTable, domain.parent, domain.name}] = "";
   return rows;
 }
 

@@ -11,7 +11,8 @@
 //
 // It promises: only a refusal of the address itself, by a trusted primary, yields 550. It deletes a
 // confirmation only if the same probe finds another known address. A confirmation never expires by
-// age. Nothing is learned from a primary that is not known to refuse a random address.
+// age. Nothing is learned from a primary that is not known to refuse a random address, nor
+// from a backup host, which may lack its mailboxes.
 // Threads: thread-compatible; pure.
 // Limits:  see VerificationOptions; one small entry for each primary that was probed lately.
 #pragma once
@@ -59,6 +60,9 @@ struct VerificationFacts {
   std::string profile = {};
   bool returning = false;
   bool any_5xx = false;  // DomainProfile::verify_any_5xx.
+  // For a subdomain: the hosted domain that includes it, and whether that has room for its rows.
+  std::string parent = {};
+  bool parent_has_room = true;
 };
 
 struct LocalPart {
@@ -100,6 +104,7 @@ enum class RcptBasis {
   kConfirmedEarlier,
   kConfirmedNow,
   kCatchAll,
+  kAcceptedByBackup,
   // Accept within the domain's hourly limit.
   kPrimaryAway,
   // 550.

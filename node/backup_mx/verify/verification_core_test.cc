@@ -34,6 +34,7 @@ class VerificationCoreTest : public ::testing::Test {
   void Store(const VerifiedRowChanges& rows) {
     for (const auto& [row, value] : rows) {
       ++writes_;
+      if (row.table == kSubdomainsTable) continue;
       if (row.table == kCatchAllTable) {
         domain_.check = CatchAllCheck::Decode(*value);
       } else if (value) {
@@ -293,6 +294,21 @@ TEST(RefusalCacheTest, DropsTheOldestWhenItIsFull) {
   EXPECT_LT(cache.size(), 100U);
   EXPECT_EQ(cache.Find("key0", absl::Seconds(1000)), nullptr);
   EXPECT_NE(cache.Find("key999", absl::Seconds(1000)), nullptr);
+}
+
+TEST_F(VerificationCoreTest, OnlyASubdomainWithAMailboxGetsRows) {
+  domain_.parent = "example";
+  users_ = {"ann", "bob"};
+  EXPECT_EQ(Rcpt("nobody"), RcptBasis::kRefusedNow);
+  accepts_all_ = true;
+  EXPECT_EQ(Rcpt("anybody"), RcptBasis::kConfirmedNow);
+  accepts_all_ = false;
+  domain_.parent_has_room = false;
+  EXPECT_EQ(Rcpt("ann"), RcptBasis::kConfirmedNow);
+  EXPECT_EQ(writes_, 0);
+  domain_.parent_has_room = true;
+  EXPECT_EQ(Rcpt("bob"), RcptBasis::kConfirmedNow);
+  EXPECT_EQ(Rcpt("bob"), RcptBasis::kConfirmedEarlier);
 }
 
 }  // namespace

@@ -35,6 +35,11 @@ std::string DecisionStep(const VerificationFacts& domain, const RcptDecision& de
       return format("The primary {} accepts the address: {}", primary, decision.detail);
     case RcptBasis::kCatchAll:
       return CatchAllNote(domain) + kImportHint;
+    case RcptBasis::kAcceptedByBackup:
+      return format(
+          "A backup host of the primary {} accepts the address, which does not confirm "
+          "it: {}",
+          primary, decision.detail);
     case RcptBasis::kPrimaryAway:
       return format("The address is not confirmed, and the primary {} is unavailable: {}", primary,
                     decision.detail);
@@ -81,6 +86,7 @@ std::optional<smtp::Reply> RefusalFor(RcptBasis basis, const UnverifiedUse& unve
     case RcptBasis::kConfirmedEarlier:
     case RcptBasis::kConfirmedNow:
     case RcptBasis::kCatchAll:
+    case RcptBasis::kAcceptedByBackup:
       return std::nullopt;
     case RcptBasis::kRefusedEarlier:
     case RcptBasis::kRefusedNow:

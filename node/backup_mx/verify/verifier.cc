@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "node/backup_mx/hosted/hosted_note.h"
+#include "node/backup_mx/hosted/hosted_tables.h"
 #include "proto/hosted.pb.h"
 
 namespace holdfast::node {
@@ -72,7 +73,9 @@ SenderIdentity UnverifiedLimitOf(const HostedDomain& domain) {
 std::string_view ResultLabelOf(RcptBasis basis, const RecipientVerdict& verdict) {
   if (verdict.refusal) return verdict.refusal->permanent() ? "refused" : "deferred";
   if (basis == RcptBasis::kCatchAll) return "catch_all";
-  return basis == RcptBasis::kPrimaryAway ? "unverified" : "confirmed";
+  const bool is_unverified =
+      basis == RcptBasis::kPrimaryAway || basis == RcptBasis::kAcceptedByBackup;
+  return is_unverified ? "unverified" : "confirmed";
 }
 
 }  // namespace
@@ -95,10 +98,11 @@ Verifier::Verifier(Parts parts, const VerificationOptions& options)
   parts_.runner.SetObserver(
       [this](const AttemptTask& task, const AttemptReport& report) { OnAttempt(task, report); });
   parts_.outages.SetVerifiedLookup([this](const HostedDomain& domain, std::string_view address) {
-    const AddressQuery query = ReadAddress(domain, address.substr(0, address.rfind('@')));
+    const std::string name = ListDomainOf(domain, address);
+    const AddressQuery query = ReadAddress(domain, name, address.substr(0, address.rfind('@')));
     const auto was_deleted = [&](const LocalPart& mailbox) {
-      const auto deleted = ConfirmedAddress::Decode(
-          "", ReadRow(DeletedMailboxKey(domain.name, mailbox.key)).value_or(""));
+      const auto deleted =
+          ConfirmedAddress::Decode("", ReadRow(DeletedMailboxKey(name, mailbox.key)).value_or(""));
       return deleted && deleted->spelling == mailbox.key &&
              parts_.clock.Now() < deleted->at + kDeletedMailboxLifetime;
     };
@@ -121,24 +125,37 @@ std::optional<std::string> Verifier::ReadRow(const VerifiedRowKey& key) const {
   return std::move(found->row->value);
 }
 
-VerificationFacts Verifier::ReadFacts(const HostedDomain& domain) const {
+VerificationFacts Verifier::ReadFacts(const HostedDomain& domain, const std::string& name) const {
   const std::optional<std::string> row =
-      ReadRow({kCatchAllTable, domain.name, std::string(kCatchAllCheckKey)});
-  return {.name = domain.name,
-          .primary = domain.primary,
-          .refresh = domain.profile->verify_refresh,
-          .catch_all_interval = domain.profile->verify_catch_all_interval,
-          .down = parts_.outages.IsUnreachable(domain),
-          .distrusted = parts_.outages.IsDistrusted(domain),
-          .check = row ? CatchAllCheck::Decode(*row) : std::nullopt,
-          .profile = domain.profile->name,
-          .returning = parts_.outages.StateOf(domain.primary)->phase == PrimaryPhase::kReturning,
-          .any_5xx = domain.profile->verify_any_5xx};
+      ReadRow({kCatchAllTable, name, std::string(kCatchAllCheckKey)});
+  VerificationFacts facts{
+      .name = name,
+      .primary = domain.primary,
+      .refresh = domain.profile->verify_refresh,
+      .catch_all_interval = domain.profile->verify_catch_all_interval,
+      .down = parts_.outages.IsUnreachable(domain),
+      .distrusted = parts_.outages.IsDistrusted(domain),
+      .check = row ? CatchAllCheck::Decode(*row) : std::nullopt,
+      .profile = domain.profile->name,
+      .returning = parts_.outages.StateOf(domain.primary)->phase == PrimaryPhase::kReturning,
+      .any_5xx = domain.profile->verify_any_5xx};
+  if (name == domain.name) return facts;
+  facts.parent = domain.name;
+  const auto known = parts_.tables.reader().FindList(kSubdomainsTable, domain.name);
+  facts.parent_has_room = known.ok() && (!*known || (*known)->rows < kVerifiedSubdomainsMax);
+  const Policy policy = parts_.policy.Current();
+  if (policy->Hosted(name) != nullptr) return facts;
+  // It has a route of its own, so the state of the primary says nothing about it.
+  const RouteSettings& route = policy->FirstRouteFor(name, std::nullopt);
+  facts.primary = format("of {}", route.pattern);
+  facts.down = facts.distrusted = facts.returning = false;
+  return facts;
 }
 
-AddressQuery Verifier::ReadAddress(const HostedDomain& domain, std::string_view spelling) const {
+AddressQuery Verifier::ReadAddress(const HostedDomain& domain, const std::string& name,
+                                   std::string_view spelling) const {
   const auto read = [&](const LocalPart& address) -> std::optional<ConfirmedAddress> {
-    const std::optional<std::string> row = ReadRow({kVerifiedTable, domain.name, address.key});
+    const std::optional<std::string> row = ReadRow({kVerifiedTable, name, address.key});
     return row ? ConfirmedAddress::Decode(address.key, *row) : std::nullopt;
   };
   AddressQuery query = AddressQuery::Of(spelling, domain.profile->recipient_delimiter);
@@ -150,10 +167,10 @@ AddressQuery Verifier::ReadAddress(const HostedDomain& domain, std::string_view 
 void Verifier::Verify(UnknownRecipient recipient, std::function<void(RecipientVerdict)> done) {
   const Policy policy = recipient.policy;
   const HostedDomain& domain = *recipient.domain;
-  const VerificationFacts facts = ReadFacts(domain);
-  AddressQuery query = ReadAddress(domain, recipient.address.local_part);
+  const VerificationFacts facts = ReadFacts(domain, recipient.address.domain_key);
+  AddressQuery query = ReadAddress(domain, facts.name, recipient.address.local_part);
   query.ask_again = recipient.explain;
-  const std::string address = format("{}@{}", query.address.spelling, domain.name);
+  const std::string address = format("{}@{}", query.address.spelling, facts.name);
   Client client{std::move(recipient), std::move(done)};
   RcptDecision decision{RcptBasis::kNotAsked, "the node is stopping"};
   {
@@ -163,7 +180,7 @@ void Verifier::Verify(UnknownRecipient recipient, std::function<void(RecipientVe
       return;
     }
     if (query.ask_again && query.confirmed && denied_.size() < kDeniedMax) {
-      denied_.emplace(domain.name, query.address.spelling);
+      denied_.emplace(facts.name, query.address.spelling);
     }
     if (!stopped_) decision = core_.Decide(facts, query, Now());
     if (decision.basis == RcptBasis::kProbe) waiting_[address].push_back(client);
@@ -196,7 +213,7 @@ bool Verifier::Forget(const std::string& domain, const std::string& key, TableBa
 
 void Verifier::Probe(const Policy& policy, const HostedDomain& domain, VerificationFacts facts,
                      ProbePlan plan, ProbeDone done) {
-  PrimaryProbeTask task{domain.name, policy, ProbeSenderOf(*policy, *domain.profile)};
+  PrimaryProbeTask task{facts.name, policy, ProbeSenderOf(*policy, *domain.profile)};
   task.timeout = options_.probe_timeout;
   task.may_use_null_sender = domain.profile->verify_sender.empty();
   // Some primaries delay each refusal by seconds, and a client must not wait for more than one.
@@ -208,24 +225,26 @@ void Verifier::Probe(const Policy& policy, const HostedDomain& domain, Verificat
     };
   }
   for (const LocalPart& address : plan.addresses) {
-    task.recipients.push_back(format("{}@{}", address.spelling, domain.name));
+    task.recipients.push_back(format("{}@{}", address.spelling, facts.name));
   }
   if (plan.random) {
     MutexLock lock(mutex_);
     // No character of it may be a recipient delimiter at the primary.
-    task.recipients.push_back(format("holdfastprobe{:016x}@{}", random_.Next(), domain.name));
+    task.recipients.push_back(format("holdfastprobe{:016x}@{}", random_.Next(), facts.name));
   }
   probes_.Increment();
+  const std::string primary = facts.primary;
   // `policy` keeps `domain` alive.
   auto finish = [this, policy, &domain, facts = std::move(facts), plan = std::move(plan),
                  was_current = parts_.tables.CheckCurrent().ok(), asked = task.recipients.size(),
                  done = std::move(done)](RcptProbeResult result) {
     if (result.kind == RcptProbeResult::Kind::kAnswered) {
       result.addresses.resize(asked);
-      NoteProbeRefusal(facts, result.addresses.front());
+      // A primary denies relaying for each subdomain that a client makes up.
+      if (facts.parent.empty()) NoteProbeRefusal(facts, result.addresses.front());
     }
     VerificationFacts now_known = facts;
-    now_known.distrusted |= parts_.outages.IsDistrusted(domain);
+    now_known.distrusted |= facts.primary == domain.primary && parts_.outages.IsDistrusted(domain);
     // A node that is behind may not know of an outage. It must not remember a refusal, which it
     // would repeat after it has caught up.
     VerificationFacts learning = now_known;
@@ -234,8 +253,7 @@ void Verifier::Probe(const Policy& policy, const HostedDomain& domain, Verificat
     now_known.check = learning.check;
     done(now_known, result);
   };
-  parts_.apply.Post(
-      [this, primary = domain.primary, task, finish] { queue_.Add(primary, task, finish); });
+  parts_.apply.Post([this, primary, task, finish] { queue_.Add(primary, task, finish); });
 }
 
 void Verifier::Learn(const ProbePlan& plan, const RcptProbeResult& result,
@@ -244,8 +262,7 @@ void Verifier::Learn(const ProbePlan& plan, const RcptProbeResult& result,
   const Policy policy = parts_.policy.Current();
   const HostedDomain* const domain = policy->Hosted(facts->name);
   // Only short-lived return paths are probed there, and nothing would refresh their rows.
-  const bool is_list_only =
-      domain != nullptr && domain->profile->verify == RecipientVerification::kListOnly;
+  const bool is_list_only = domain != nullptr && !IsVerified(*domain, facts->name);
   {
     MutexLock lock(mutex_);
     VerifiedRowChanges rows = core_.Learn(*facts, plan, result, Now());
@@ -308,11 +325,16 @@ void Verifier::Reply(const Client& client, const VerificationFacts& facts,
 
 void Verifier::Describe(const HostedDomain& domain, absl::Time /*deadline*/,
                         admin::HostedDomainState* state, std::vector<std::string>* notes) {
-  if (domain.profile->verify != RecipientVerification::kAskPrimary) return;
-  const VerificationFacts facts = ReadFacts(domain);
-  const auto list = parts_.tables.reader().FindList(kVerifiedTable, domain.name);
-  const uint64_t confirmed = list.ok() && list->has_value() ? (*list)->rows : 0;
+  std::vector<std::string> names = ReadSubdomains(domain);
+  if (IsVerified(domain, domain.name)) names.push_back(domain.name);
+  uint64_t confirmed = 0;
+  for (const std::string& name : names) {
+    const auto list = parts_.tables.reader().FindList(kVerifiedTable, name);
+    if (list.ok() && list->has_value()) confirmed += (*list)->rows;
+  }
   state->set_verified_recipients(confirmed);
+  if (!IsVerified(domain, domain.name)) return;
+  const VerificationFacts facts = ReadFacts(domain, domain.name);
   state->set_primary_accepts_all(VerificationCore::AcceptsAll(facts));
   for (const std::string& note : VerificationNotes(facts, confirmed, state->has_recipient_list())) {
     AddHostedNote(note, {"recipients import", {}, {{"domain", domain.name}}}, kImportHint, state,

@@ -87,7 +87,7 @@ class Verifier final : public RecipientVerifier, public HostedStateSource {
   // The leader's pass over all domains and their confirmations.
   struct RefreshPass {
     Policy policy;  // Null between passes.
-    std::vector<const HostedDomain*> domains;
+    std::vector<std::string> domains;
     size_t next_domain = 0;
     std::string next_key;
   };
@@ -96,8 +96,10 @@ class Verifier final : public RecipientVerifier, public HostedStateSource {
   VerificationTime Now() const { return {parts_.clock.Now(), parts_.clock.SinceBoot()}; }
   // The next three read the disk.
   std::optional<std::string> ReadRow(const VerifiedRowKey& key) const;
-  VerificationFacts ReadFacts(const HostedDomain& domain) const;
-  AddressQuery ReadAddress(const HostedDomain& domain, std::string_view spelling) const;
+  // `name` is that of `domain`, or of a subdomain that it includes.
+  VerificationFacts ReadFacts(const HostedDomain& domain, const std::string& name) const;
+  AddressQuery ReadAddress(const HostedDomain& domain, const std::string& name,
+                           std::string_view spelling) const;
   // Sends the plan to the primary and learns from the result. `done` runs in the apply context.
   void Probe(const Policy& policy, const HostedDomain& domain, VerificationFacts facts,
              ProbePlan plan, ProbeDone done);
@@ -123,6 +125,8 @@ class Verifier final : public RecipientVerifier, public HostedStateSource {
   // end of the list.
   std::vector<LocalPart> ReadDue(const VerificationFacts& facts, size_t* rows_read);
   void DropUnhosted(const PolicySnapshot& policy);
+  // The subdomains of a hosted domain that have rows.
+  std::vector<std::string> ReadSubdomains(const HostedDomain& domain) const;
 
   const Parts parts_;
   const VerificationOptions options_;

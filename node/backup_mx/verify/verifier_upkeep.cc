@@ -21,10 +21,8 @@ constexpr absl::Duration kUncheckedRetry = absl::Minutes(5);
 constexpr absl::Duration kUncheckedLifetime = absl::Hours(2);
 
 const HostedDomain* VerifiedDomain(const PolicySnapshot& policy, std::string_view name) {
-  const HostedDomain* const domain = policy.Hosted(name);
-  const bool verified =
-      domain != nullptr && domain->profile->verify == RecipientVerification::kAskPrimary;
-  return verified ? domain : nullptr;
+  const HostedDomain* const domain = policy.Accepting(name);
+  return domain != nullptr && IsVerified(*domain, name) ? domain : nullptr;
 }
 
 // The time between two passes: a small part of the shortest interval that a profile has.
@@ -41,13 +39,15 @@ absl::Duration RefreshPassPause(const PolicySnapshot& policy) {
 
 void Verifier::OnAttempt(const AttemptTask& task, const AttemptReport& report) {
   if (VerifiedDomain(*task.policy, task.destination) == nullptr) return;
+  const bool by_fallback = task.policy->RouteFor(task.destination).is_fallback;
   MutexLock lock(mutex_);
   for (size_t i = 0; i < task.recipients.size() && i < report.outcomes.size(); ++i) {
     const smtp::RecipientOutcome& one = report.outcomes[i];
     const std::string& mailbox = task.recipients[i].recipient.mailbox;
     const std::string local = mailbox.substr(0, mailbox.rfind('@'));
     if (one.outcome == smtp::OutcomeClass::kDelivered) {
-      if (delivered_.size() < kDeliveredAddressesMax)
+      const bool by_backup = by_fallback || (i < report.hosts.size() && report.hosts[i].is_backup);
+      if (!by_backup && delivered_.size() < kDeliveredAddressesMax)
         delivered_.emplace_back(task.destination, local);
     } else if (one.answer.meaning.IsCertainly(smtp::ReplyCause::kNoSuchRecipient)) {
       if (denied_.size() < kDeniedMax) denied_.emplace(task.destination, local);
@@ -66,10 +66,10 @@ bool Verifier::RecheckDenied() {
     }
     const HostedDomain* const domain = VerifiedDomain(*policy, denied.first);
     if (domain == nullptr) continue;
-    const AddressQuery query = ReadAddress(*domain, denied.second);
+    const AddressQuery query = ReadAddress(*domain, denied.first, denied.second);
     const auto& confirmed = query.confirmed ? query.confirmed : query.base_confirmed;
     // If the primary cannot be asked now, the next refused delivery brings the address back.
-    if (confirmed && StartUpkeepProbe(policy, *domain, ReadFacts(*domain),
+    if (confirmed && StartUpkeepProbe(policy, *domain, ReadFacts(*domain, denied.first),
                                       {LocalPart::Of(confirmed->spelling)})) {
       return true;
     }
@@ -91,11 +91,14 @@ void Verifier::LearnDeliveries() {
   for (const auto& [name, spelling] : delivered) {
     const HostedDomain* const domain = VerifiedDomain(*policy, name);
     if (domain == nullptr || smtp::IsPostmaster(spelling)) continue;
-    const AddressQuery query = ReadAddress(*domain, spelling);
+    const AddressQuery query = ReadAddress(*domain, name, spelling);
     // A listed address needs no second row. It must also be unknown again once it is unlisted.
     const auto listed = parts_.tables.reader().Find(kRecipientsTable, name, query.address.key);
     if (!listed.ok() || listed->row) continue;
-    if (auto rows = VerificationCore::LearnDelivery(ReadFacts(*domain), query, now.wall)) {
+    const VerificationFacts facts = ReadFacts(*domain, name);
+    // Only a probe that finds a mailbox gives a subdomain its first rows.
+    if (!facts.parent.empty() && !facts.check) continue;
+    if (auto rows = VerificationCore::LearnDelivery(facts, query, now.wall)) {
       MutexLock lock(mutex_);
       unwritten_.Add(*std::move(rows));
     } else if (unchecked_count_ < kDeliveredAddressesMax) {
@@ -122,7 +125,7 @@ bool Verifier::CheckForDeliveries() {
         continue;
       }
       ++domains_read;
-      VerificationFacts facts = ReadFacts(*domain);
+      VerificationFacts facts = ReadFacts(*domain, name);
       if (VerificationCore::CurrentCheck(facts, now.wall) == nullptr) {
         if (may_probe && StartUpkeepProbe(policy, *domain, std::move(facts), {})) {
           unchecked.probed = true;
@@ -147,8 +150,7 @@ bool Verifier::StartUpkeepProbe(const Policy& policy, const HostedDomain& domain
                                 VerificationFacts facts, std::vector<LocalPart> due) {
   std::vector<std::string> known;
   if (!due.empty())
-    known =
-        KnownLocalParts(parts_.tables.reader(), *policy, domain.name, 2 * kRefreshedPerProbeMax);
+    known = KnownLocalParts(parts_.tables.reader(), *policy, facts.name, 2 * kRefreshedPerProbeMax);
   std::optional<ProbePlan> plan;
   {
     MutexLock lock(mutex_);
@@ -181,10 +183,10 @@ void Verifier::Upkeep() {
 
 void Verifier::BeginPass(Policy policy) {
   DropUnhosted(*policy);
-  pass_.domains = policy->hosted_domains()->Sorted();
-  std::erase_if(pass_.domains, [&policy](const HostedDomain* domain) {
-    return VerifiedDomain(*policy, domain->name) == nullptr;
-  });
+  for (const HostedDomain* domain : policy->hosted_domains()->Sorted()) {
+    if (IsVerified(*domain, domain->name)) pass_.domains.push_back(domain->name);
+    for (std::string& name : ReadSubdomains(*domain)) pass_.domains.push_back(std::move(name));
+  }
   pass_.policy = std::move(policy);
   MutexLock lock(mutex_);
   found_away_.clear();
@@ -199,7 +201,8 @@ void Verifier::ContinuePass() {
       pass_ended_ = parts_.clock.SinceBoot();
       return;
     }
-    const HostedDomain* domain = VerifiedDomain(*policy, pass_.domains[pass_.next_domain]->name);
+    const std::string& name = pass_.domains[pass_.next_domain];
+    const HostedDomain* domain = VerifiedDomain(*policy, name);
     if (domain != nullptr) {
       MutexLock lock(mutex_);
       if (found_away_.contains(domain->primary)) domain = nullptr;
@@ -208,7 +211,7 @@ void Verifier::ContinuePass() {
     if (domain == nullptr) {
       pass_.next_key.clear();
     } else {
-      VerificationFacts facts = ReadFacts(*domain);
+      VerificationFacts facts = ReadFacts(*domain, name);
       std::vector<LocalPart> due = ReadDue(facts, &rows_read);
       probing = StartUpkeepProbe(policy, *domain, std::move(facts), std::move(due));
     }
@@ -240,14 +243,29 @@ std::vector<LocalPart> Verifier::ReadDue(const VerificationFacts& facts, size_t*
   return due;
 }
 
+std::vector<std::string> Verifier::ReadSubdomains(const HostedDomain& domain) const {
+  std::vector<std::string> names;
+  if (!domain.profile->include_subdomains) return names;
+  const Policy policy = parts_.policy.Current();
+  const auto add = [&](const TableRow& row) {
+    const HostedDomain* const parent = policy->Accepting(row.key);
+    if (parent != nullptr && parent->name == domain.name) names.emplace_back(row.key);
+    return absl::OkStatus();
+  };
+  // The next pass tries again.
+  parts_.tables.reader().ForEachRow(kSubdomainsTable, domain.name, add).IgnoreError();
+  return names;
+}
+
 // A domain must be missing in two passes in a row, so that it keeps its addresses if it is removed
 // and added again, or restored after them.
 void Verifier::DropUnhosted(const PolicySnapshot& policy) {
   std::set<std::string> unhosted;
   TableBatch batch;
-  for (const std::string_view table : {kVerifiedTable, kCatchAllTable, kDeletedMailboxesTable}) {
+  for (const std::string_view table :
+       {kVerifiedTable, kCatchAllTable, kDeletedMailboxesTable, kSubdomainsTable}) {
     const auto visit = [&](const TableList& list) {
-      if (policy.Hosted(list.name) != nullptr) return absl::OkStatus();
+      if (policy.Accepting(list.name) != nullptr) return absl::OkStatus();
       unhosted.insert(list.name);
       if (unhosted_.contains(list.name) && !batch.full()) batch.Drop(table, list.name);
       return absl::OkStatus();

@@ -55,7 +55,7 @@ class AccessChecks::Session final : public smtp::SessionCheck {
       question.reply =
           smtp::Reply(421, {4, 3, 2}, smtp::RefusalReason::kNotReady, "The session has ended");
     if (cancelled_ || settings.inbound_checks == nullptr) return true;
-    const HostedDomain* const hosted = policy->Hosted(question.rcpt.recipient.domain_key);
+    const HostedDomain* const hosted = policy->Accepting(question.rcpt.recipient.domain_key);
     AccessFacts facts;
     facts.sender_delimiters = facts.recipient_delimiters = settings.recipient_delimiter;
     if (hosted != nullptr) facts.recipient_delimiters = hosted->profile->recipient_delimiter;

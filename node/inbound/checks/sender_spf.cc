@@ -37,7 +37,7 @@ class SenderSpfCheck final : public smtp::SessionCheck {
   bool DependsOnSpf(const smtp::CheckQuestion& question) const {
     const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
     const auto depends = [&policy](const smtp::Path& to) {
-      const HostedDomain* const domain = policy->Hosted(to.domain_key);
+      const HostedDomain* const domain = policy->Accepting(to.domain_key);
       return domain != nullptr && domain->profile->dsn == ProfileDsn::kAuthenticated;
     };
     if (question.targets.empty()) return depends(question.rcpt.recipient);

@@ -26,6 +26,7 @@ smtp::RelayRulesOptions OptionsOf(const PolicySettings& settings, const std::str
   }
   for (const auto& [name, domain] : settings.relay_domains) {
     smtp::RelayDomain relay{.domain = domain.domain, .recipients = std::nullopt};
+    relay.defers_unknown = domain.defer_unknown_recipients;
     if (domain.recipients)
       relay.recipients.emplace(domain.recipients->begin(), domain.recipients->end());
     options.relay_domains.push_back(std::move(relay));
@@ -43,6 +44,7 @@ smtp::RelayRulesOptions OptionsOf(const PolicySettings& settings, const std::str
   if (!settings.mail_name.empty()) options.local_names.push_back(settings.mail_name);
   options.postmaster_address = settings.postmaster_address;
   options.recipient_delimiter = settings.recipient_delimiter;
+  options.defers_relaying = settings.defer_unknown_domains;
   options.mail_domain = settings.mail_name;
   if (options.mail_domain.empty() && !hostname.starts_with('[')) options.mail_domain = hostname;
   return options;

@@ -36,7 +36,7 @@ DsnRestriction DsnRestrictionFor(const command::Envelope& envelope, uint32_t rec
   }
   const std::string_view destination =
       DomainOfDestination(envelope.recipients(static_cast<int>(recipient)).destination());
-  const HostedDomain* const hosted = policy.Hosted(destination);
+  const HostedDomain* const hosted = policy.Accepting(destination);
   // Mail that arrived for a hosted domain stays protected when the domain is removed.
   const bool is_protected =
       hosted != nullptr ? hosted->profile->dsn == ProfileDsn::kAuthenticated

@@ -128,6 +128,7 @@ struct AttemptHost {
   std::string tls;           // "TLSv1.3 TLS_AES_256_GCM_SHA384"
   std::string local;         // Our own address there.
   std::string address = {};  // Its HostAddress().
+  bool is_backup = false;    // See smtp::NextHop.
   friend bool operator==(const AttemptHost&, const AttemptHost&) = default;
 };
 

@@ -503,6 +503,8 @@ void AttemptConversation::NoteHost(const smtp::RemoteFacts& remote) {
   host.remote = std::move(name);
   host.address = HostAddress(remote.endpoint);
   host.local = remote.local->ToString();
+  if (connection_ != nullptr && connection_->hop().endpoint == remote.endpoint)
+    host.is_backup = connection_->hop().is_backup;
   host.tls = remote.tls.active ? format("{} {}", remote.tls.version, remote.tls.cipher) : "";
 }
 

@@ -54,6 +54,7 @@ boost::asio::awaitable<void> ConnectToPrimary(ProbeTarget target, PrimaryProbeTa
   if (state->stop->stopped()) co_return;
   if (plan.hops.empty()) {
     state->report.failure = plan.failure->text;
+    state->report.has_no_host = plan.failure->permanent;
     co_return;
   }
   if (plan.hops.size() > kPrimaryHostsMax) plan.hops.resize(kPrimaryHostsMax);
@@ -79,6 +80,8 @@ boost::asio::awaitable<void> RunPrimaryProbe(ProbeTarget target, PrimaryProbeTas
   if (state->connection == nullptr || state->stop->stopped()) co_return;
   state->report.ready = true;
   state->report.failure.clear();
+  state->report.by_backup =
+      state->connection->hop().is_backup || task.policy->RouteFor(task.domain).is_fallback;
   if (!state->connection->lacks().any()) state->report.offers = state->connection->capabilities();
   std::vector<smtp::RecipientOutcome>& outcomes = state->report.recipients;
   while (outcomes.size() < task.recipients.size() && state->connection->reusable()) {

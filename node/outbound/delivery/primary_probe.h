@@ -46,6 +46,8 @@ struct PrimaryProbeReport {
   std::vector<smtp::RecipientOutcome> recipients;
   // Absent if the session fell back to HELO or plain text, where a host may offer less.
   std::optional<smtp::Capabilities> offers = std::nullopt;
+  bool by_backup = false;    // A less preferred MX host has answered, or the route's fallback.
+  bool has_no_host = false;  // DNS says so of a domain whose own MX hosts were to be asked.
 };
 
 bool RefusesProbeSender(const smtp::RecipientOutcome& outcome);

@@ -63,6 +63,7 @@ enum class Feature : uint32_t {
   kWebhookFailover = 6,
 
   kReadinessRecord = 7,
+  kRelayDomainEtrn = 7,
   kStoreOnlyControlLeader = 7,  // Of that node's build. The cluster's level does not matter.
 };
 

@@ -79,6 +79,17 @@ const HostedDomain* HostedDomains::Find(std::string_view domain) const {
   return found == domains_.end() ? nullptr : found->second.get();
 }
 
+const HostedDomain* HostedDomains::FindParent(std::string_view domain) const {
+  // A destination may also be an address or a literal.
+  if (parents_ == 0 || domain.find_first_of("@[") != std::string_view::npos) return nullptr;
+  for (size_t dot = domain.find('.'); dot != std::string_view::npos; dot = domain.find('.')) {
+    domain.remove_prefix(dot + 1);
+    const HostedDomain* const parent = Find(domain);
+    if (parent != nullptr && parent->profile->include_subdomains) return parent;
+  }
+  return nullptr;
+}
+
 std::vector<const HostedDomain*> HostedDomains::Sorted() const {
   std::vector<const HostedDomain*> sorted;
   sorted.reserve(domains_.size());
@@ -95,10 +106,13 @@ std::shared_ptr<const HostedDomains> HostedDomains::With(const std::vector<Chang
   for (const auto& [name, settings] : changes) {
     const HostedDomain* const before = Find(name);
     if (before != nullptr && settings && before->primary != settings->primary) ++copy->reroutes_;
+    if (const HostedDomain* const old = copy->Find(name); old && old->profile->include_subdomains)
+      --copy->parents_;
     copy->domains_.erase(name);
     if (!settings) continue;
     const std::shared_ptr<const HostedDomain> domain = resolver.Resolve(name, *settings);
     copy->domains_.emplace(domain->name, domain);
+    if (domain->profile->include_subdomains) ++copy->parents_;
   }
   return copy;
 }
@@ -124,8 +138,14 @@ std::optional<std::string> PolicyConflict(const PolicySettings& policy, const st
   if (route != policy.routes.end() && route->second.pattern == domain) {
     return format("the policy has a route for it in line {}", route->second.line);
   }
-  if (!policy.domain_profiles->by_name.contains(profile_name)) {
+  const auto profile = policy.domain_profiles->by_name.find(profile_name);
+  if (profile == policy.domain_profiles->by_name.end()) {
     return format("the policy has no profile `{}` in domain_profiles", profile_name.substr(0, 64));
+  }
+  const auto below = policy.relay_domains.find("." + domain);
+  if (profile->second.include_subdomains && below != policy.relay_domains.end() &&
+      below->second.recipients) {
+    return format("the policy has `{}` with recipients in relay_domains", below->first);
   }
   return std::nullopt;
 }

@@ -8,7 +8,8 @@
 //
 // Threads:  immutable.
 // Lifetime: pointers that it returns live as long as it does.
-// Limits:   Find() is one hash lookup. With() copies one pointer for each domain.
+// Limits:   Find() is one hash lookup, and FindParent() one for each label. With() copies one
+//           pointer for each domain.
 #pragma once
 
 #include <cstddef>
@@ -53,6 +54,8 @@ class HostedDomains {
 
   // `domain` is in lower case A-labels. nullptr: it is not hosted.
   const HostedDomain* Find(std::string_view domain) const;
+  // The nearest domain above it whose profile includes subdomains, whatever else the policy says.
+  const HostedDomain* FindParent(std::string_view domain) const;
   size_t size() const { return domains_.size(); }
   bool empty() const { return domains_.empty(); }
   // All domains, in alphabetical order. Sorts at each call.
@@ -70,6 +73,7 @@ class HostedDomains {
   // The keys point into the values.
   std::unordered_map<std::string_view, std::shared_ptr<const HostedDomain>> domains_;
   uint64_t reroutes_ = 0;
+  size_t parents_ = 0;  // The domains that include their subdomains.
 };
 
 // Why `policy` does not allow hosting `domain` with that profile; nullopt if it does.

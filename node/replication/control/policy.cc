@@ -10,6 +10,7 @@
 #include "node/config/config_reader.h"
 #include "node/config/config_values.h"
 #include "node/config/sender_key.h"
+#include "node/config/stream_settings.h"
 #include "node/replication/control/domain_patterns.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/control/pauses.h"
@@ -141,7 +142,24 @@ PolicySnapshot::PolicySnapshot(uint64_t version, PolicySettings settings,
 }
 
 const HostedDomain* PolicySnapshot::Hosted(std::string_view domain) const {
-  return hosted_->Find(domain);
+  const HostedDomain* const hosted = Accepting(domain);
+  if (hosted == nullptr || hosted->name == domain) return hosted;
+  const RouteSettings* const route = FindByDomain(settings_.routes, domain);
+  return route != nullptr && route->pattern.size() > hosted->name.size() ? nullptr : hosted;
+}
+
+const HostedDomain* PolicySnapshot::Accepting(std::string_view domain) const {
+  if (const HostedDomain* const hosted = hosted_->Find(domain)) return hosted;
+  const HostedDomain* const parent = hosted_->FindParent(domain);
+  if (parent == nullptr) return nullptr;
+  // The wildcard of the parent itself is no more specific, and would skip the verification.
+  const RelayDomainSettings* const relay = FindByDomain(settings_.relay_domains, domain);
+  if (relay != nullptr && relay->domain.size() > parent->name.size() + 1) return nullptr;
+  if (settings_.own_names.contains(std::string(domain))) return nullptr;
+  const bool is_return_domain = std::ranges::any_of(
+      settings_.streams->by_name,
+      [domain](const auto& stream) { return stream.second.return_domain == domain; });
+  return is_return_domain ? nullptr : parent;
 }
 
 bool PolicySnapshot::IsTrusted(std::string_view client) const {

@@ -43,8 +43,11 @@ class PolicySnapshot {
   // Never nullptr (node/replication/control/hosted_domains.h). Like pauses, they change without
   // another version; the pointer differs then.
   const std::shared_ptr<const HostedDomains>& hosted_domains() const { return hosted_; }
-  // nullptr: `domain`, in lower case A-labels, is not hosted.
+  // The hosted domain whose primary gets the mail of `domain`, which is in lower case A-labels:
+  // itself, or the parent that includes it. nullptr: there is none.
   const HostedDomain* Hosted(std::string_view domain) const;
+  // The hosted domain that accepts that mail. Unlike Hosted(), also for a subdomain with a route.
+  const HostedDomain* Accepting(std::string_view domain) const;
 
   // `client` is an IP address; false for anything else. IPv4 addresses mapped into IPv6 count as
   // IPv4.

@@ -1,6 +1,7 @@
 #include "node/replication/env/local_accounts.h"
 
 #include "node/config/mail_rules.h"
+#include "node/replication/control/hosted_domains.h"
 #include "node/replication/control/policy.h"
 #include "smtp/dns/public_suffix.h"
 #include "smtp/protocol/address_extension.h"
@@ -14,7 +15,7 @@ constexpr size_t kLocalHostsMax = 100;
 bool MayHaveMailboxes(const PolicySnapshot& policy, const std::string& domain) {
   const PolicySettings& settings = policy.settings();
   return settings.relay_domains.contains(domain) || settings.routes.contains(domain) ||
-         policy.Hosted(domain) != nullptr ||
+         policy.hosted_domains()->Find(domain) != nullptr ||
          MailboxPath(settings.postmaster_address).domain_key == domain ||
          (domain.find('.') != std::string::npos && smtp::OrganisationalDomain(domain) == domain);
 }

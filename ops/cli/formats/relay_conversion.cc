@@ -90,7 +90,19 @@ void EraseEntry(size_t begin, size_t end, std::string* text) {
   if (rest.empty() || rest.starts_with('#')) text->erase(line, size + 1);
 }
 
-void RemoveRelayEntries(const std::set<std::string>& domains, RelayConversion* plan) {
+// Whether the primary can take the place of the route for all subdomains.
+bool ReplacesWildcardRoute(const node::PolicySettings& policy, const ConvertedDomain& domain,
+                           const node::DomainProfile& profile) {
+  const std::string wildcard = "." + domain.name;
+  for (const auto& [name, relay] : policy.relay_domains) {
+    if (name != wildcard && name.ends_with(wildcard)) return false;  // It may use that route.
+  }
+  std::vector<std::string> losses;
+  return ConvertRoute(policy, wildcard, profile, &losses) == domain.primary && losses.empty();
+}
+
+void RemoveEntries(const std::set<std::string>& relayed, const std::set<std::string>& routed,
+                   RelayConversion* plan) {
   config::Policy policy;
   TextFormat::ParseInfoTree tree;
   TextFormat::Parser parser;
@@ -98,17 +110,22 @@ void RemoveRelayEntries(const std::set<std::string>& domains, RelayConversion* p
   std::string& text = plan->policy;
   (void)parser.ParseFromString(text, &policy);  // ReadPolicy() has accepted it.
   std::map<size_t, size_t, std::greater<>> spans;
-  const auto remove = [&](const char* field, auto* entries, const auto& domain_of) {
+  const auto remove = [&](const char* field, auto* entries, const std::set<std::string>& patterns,
+                          const auto& pattern_of) {
     for (int i = entries->size() - 1; i >= 0; --i) {
-      if (!domains.contains(node::WrittenDomain(domain_of(entries->Get(i))).value_or(""))) continue;
+      const std::string written = pattern_of(entries->Get(i));
+      const std::string dot = written.starts_with('.') ? "." : "";
+      if (!patterns.contains(dot + node::WrittenDomain(written.substr(dot.size())).value_or("")))
+        continue;
       const auto range = tree.GetLocationRange(policy.GetDescriptor()->FindFieldByName(field), i);
       spans[OffsetInText(text, range.start)] = OffsetInText(text, range.end);
       entries->DeleteSubrange(i, 1);
     }
   };
-  remove("relay_domains", policy.mutable_relay_domains(),
+  remove("relay_domains", policy.mutable_relay_domains(), relayed,
          [](const auto& one) { return one.domain(); });
-  remove("routes", policy.mutable_routes(), [](const auto& one) { return one.destination(); });
+  remove("routes", policy.mutable_routes(), routed,
+         [](const auto& one) { return one.destination(); });
   for (const auto& [begin, end] : spans) EraseEntry(begin, end, &text);
   // The parser has no locations for the elements of `routes: [{...}, {...}]`.
   const std::string wanted = node::CanonicalPolicyText(policy.Utf8DebugString());
@@ -132,6 +149,8 @@ absl::StatusOr<RelayConversion> PlanRelayConversion(const std::string& policy_te
         format("the policy has no profile `{}` in domain_profiles", profile_name));
   }
   RelayConversion plan;
+  std::set<std::string> relayed = domains;
+  std::set<std::string> routed = domains;
   for (const std::string& domain : domains) {
     const auto relay = policy.relay_domains.find(domain);
     if (relay == policy.relay_domains.end()) {
@@ -157,11 +176,25 @@ absl::StatusOr<RelayConversion> PlanRelayConversion(const std::string& policy_te
     }
     plan.domains.push_back({domain, ConvertRoute(policy, domain, profile->second, &plan.losses),
                             relay->second.recipients});
+    if (relay->second.defer_unknown_recipients && !profile->second.defer_unknown_recipients) {
+      plan.losses.push_back(format("{} has defer_unknown_recipients, which the profile `{}` lacks",
+                                   domain, profile_name));
+    }
+    const auto below = policy.relay_domains.find("." + domain);
+    if (!profile->second.include_subdomains || below == policy.relay_domains.end()) continue;
+    if (below->second.recipients) {
+      return absl::InvalidArgumentError(
+          format("a hosted domain cannot hold the recipients of `{}`; change the policy first",
+                 below->first));
+    }
+    relayed.insert(below->first);
+    if (ReplacesWildcardRoute(policy, plan.domains.back(), profile->second))
+      routed.insert(below->first);
   }
   plan.notes.push_back(format("the profile `{}` decides on verification, DSNs and expiry ({})",
                               profile_name, node::DurationText(profile->second.expiry)));
   plan.policy = policy_text;
-  RemoveRelayEntries(domains, &plan);
+  RemoveEntries(relayed, routed, &plan);
   return plan;
 }
 
