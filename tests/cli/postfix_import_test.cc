@@ -56,6 +56,7 @@ std::string Everything(const PostfixImport& result) {
     text += format("secret {}: {} at {}, {}:{}, {} characters\n", secret.name, secret.user,
                    secret.host, secret.from.file, secret.from.line, secret.password.size());
   }
+  for (const std::string& line : result.general) text += format("always: {}\n", line);
   for (const std::string& command : result.users) text += command + '\n';
   return text + "\n---- policy\n" + result.policy + "\n---- node file\n" + result.node_file;
 }
@@ -157,19 +158,21 @@ TEST(PostfixImportOneTest, ListsThatAreTooLargeForThePolicyBecomeFiles) {
   };
   add("small.example", 100);
   add("large.example", 40'000);
-  // A primary cannot have a TLS level of its own, so these two stay in the policy.
+  // A primary cannot have a login, so these two stay in the policy.
   add("tls.example", 100);
   add("large-tls.example", 40'000);
   const PostfixImport result = ImportWithTables(
       "relay_domains = small.example, large.example, open.example, empty.example, tls.example,\n"
       "  large-tls.example\n"
       "relay_recipient_maps = hash:/recipients\n"
-      "transport_maps = inline:{large.example=smtp:[mx.example]:2525}\n"
-      "smtp_tls_policy_maps = inline:{tls.example=encrypt, large-tls.example=encrypt}\n",
+      "transport_maps = inline:{large.example=smtp:[mx.example]:2525,\n"
+      "  tls.example=smtp:[login.example], large-tls.example=smtp:[login.example]}\n"
+      "smtp_tls_policy_maps = inline:{small.example=encrypt}\nsmtp_sasl_auth_enable = yes\n"
+      "smtp_sasl_password_maps = inline:{login.example=a:b}\n",
       {{"/recipients", recipients}});
   EXPECT_EQ(result.hosted.domains,
             "domain,primary,profile,contact\n"
-            "small.example,small.example,,\n"
+            "small.example,small.example,postfix,\n"
             "large.example,[mx.example]:2525,,\n"
             "open.example,open.example,,\n"
             "empty.example,empty.example,,\n");

@@ -26,6 +26,7 @@ constexpr std::uintmax_t kImportedFileBytesMax = 256 << 20;
 constexpr size_t kColumns = 100;
 constexpr std::string_view kDomainsFile = "hosted-domains.csv";
 constexpr std::string_view kRecipientsFile = "hosted-recipients.txt";
+constexpr std::string_view kAliasesFile = "hosted-aliases.txt";
 
 struct ImportRequest {
   std::string from = std::string(kPostfixFolder);
@@ -83,13 +84,9 @@ class ImportRun {
     PrintReasons();
     PrintNotes(PostfixVerdict::kNotPossible, "NOT POSSIBLE");
     PrintNotes(PostfixVerdict::kNotUnderstood, "not understood");
-    session_.out()
-        << "with any configuration\n"
-           "  an ambiguous address field may be read differently: `Berg, Bo <bo@a.example>` is one "
-           "mailbox in\n"
-           "  From and Reply-To, and the author `\"app@a.example\" <root>` gets no domain\n"
-           "  rules ignore case, and leave `host!user`, `user%host` and attached messages "
-           "alone\n\n";
+    session_.out() << "with any configuration\n";
+    for (const std::string& difference : result_.general) PrintWrapped(" ", Shown(difference));
+    session_.out() << '\n';
     for (const std::string& command : Commands()) session_.out() << Shown(command) << '\n';
   }
 
@@ -142,10 +139,14 @@ class ImportRun {
 
   bool WriteHostedLists() {
     const PostfixHostedLists& lists = result_.hosted;
-    if (lists.domains.empty() || (request_.hosted.empty() && request_.out.empty())) return true;
+    if (lists.domains.empty() && lists.aliases.empty()) return true;
+    if (request_.hosted.empty() && request_.out.empty()) return true;
     if (!request_.hosted.empty() && !session_.Check(MakeDirectory(request_.hosted))) return false;
-    return Write(HostedPath(kDomainsFile), lists.domains, {}) &&
-           (lists.recipients.empty() || Write(HostedPath(kRecipientsFile), lists.recipients, {}));
+    const auto write = [this](std::string_view name, const std::string& text) {
+      return text.empty() || Write(HostedPath(name), text, {});
+    };
+    return write(kDomainsFile, lists.domains) && write(kRecipientsFile, lists.recipients) &&
+           write(kAliasesFile, lists.aliases);
   }
 
   bool WriteFiles() {
@@ -176,6 +177,7 @@ class ImportRun {
               ? format("holdfast secret set {}  # {}, {}", secret.name, what, place)
               : format("holdfast secret set {0} < {1}/{0}", secret.name, request_.secrets));
     }
+    commands.insert(commands.end(), result_.certificates.begin(), result_.certificates.end());
     commands.insert(commands.end(), result_.users.begin(), result_.users.end());
     if (!result_.hosted.domains.empty()) {
       commands.push_back(format("holdfast hosted import {}", HostedPath(kDomainsFile)));
@@ -183,9 +185,15 @@ class ImportRun {
     if (!result_.hosted.recipients.empty()) {
       commands.push_back(format("holdfast recipients import {}", HostedPath(kRecipientsFile)));
     }
-    if (!result_.hosted.to_verify.empty()) {
-      std::string& command = commands.emplace_back("holdfast hosted convert --profile backup");
-      for (const std::string& domain : result_.hosted.to_verify) command += " " + domain;
+    for (const auto& [profile, domains] : result_.hosted.to_convert) {
+      std::string& command = commands.emplace_back("holdfast hosted convert");
+      if (!profile.empty()) command += " --profile " + profile;
+      for (const std::string& domain : domains) command += " " + domain;
+    }
+    if (!result_.hosted.aliases.empty()) {
+      commands.push_back(format("holdfast recipients import {} --aliases{}",
+                                HostedPath(kAliasesFile),
+                                result_.hosted.has_unlisted_targets ? " --force" : ""));
     }
     const std::string policy = request_.out.empty() ? "FILE" : request_.out;
     if (request_.out.empty() && !request_.hosted.empty()) {
@@ -280,6 +288,7 @@ class ImportRun {
       login.set_line(static_cast<uint32_t>(secret.from.line));
     }
     for (const std::string& command : Commands()) report.add_commands(command);
+    for (const std::string& one : result_.general) report.add_general_differences(one);
     session_.PrintJson(report);
   }
 

@@ -84,6 +84,7 @@ class AccessWriter {
     for (const Service& service : services_)
       service.server->admits_by_sender = AdmitsBySender(service);
     WriteTrustedNetworks();
+    WriteRelayDeferral();
     for (const auto& [key, networks] : differences_) {
       const auto& [name, file, line, text] = key;
       context_.notes.NotPossible({name, "", file, line},
@@ -178,6 +179,12 @@ class AccessWriter {
     for (const std::string& address : server.addresses) {
       const node::Network all = WholeFamily(IsIpv4Text(address));
       if (untrusted == nullptr) untrusted = service.rules.Refusal({all, true});
+      if (service.rules.Defers({all, true})) {
+        context_.notes.NotPossible(
+            *untrusted, format("service {} deferred the mail of untrusted clients, and now refuses "
+                               "it with 530",
+                               server.at.name));
+      }
       if (users == nullptr) users = RelayRefusal(service, all, true);
     }
     // The policy has one list of recipients, that of main.cf.
@@ -260,6 +267,23 @@ class AccessWriter {
       Note(server.at, network,
            "may no longer send to the relay domains, because a listener accepts either all "
            "untrusted clients or none");
+    }
+  }
+
+  // All listeners give the same reply, and a deferral loses no mail.
+  void WriteRelayDeferral() {
+    for (const Service& service : services_) {
+      if (!service.server->accepts_untrusted) continue;
+      for (const Clients& clients : clients_) {
+        const PostfixRequest request{clients.network, false};
+        if (clients.is_trusted || !CanReach(clients.network, *service.server) ||
+            !service.rules.Defers(request)) {
+          continue;
+        }
+        service.server->defers_relaying = true;
+        return context_.policy.AddField("Incoming mail.", "inbound", "defer_unknown_domains: true",
+                                        *service.rules.Refusal(request));
+      }
     }
   }
 

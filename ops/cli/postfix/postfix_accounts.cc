@@ -42,6 +42,31 @@ const PostfixEntry* FollowAlias(const std::vector<PostfixEntry>& aliases, std::s
   return nullptr;
 }
 
+// The virtual alias of this machine's postmaster, followed to its end.
+std::optional<PostfixEntry> VirtualPostmaster(const PostfixContext& context) {
+  constexpr int kRoundsMax = 100;
+  const std::string hostname = LowerAscii(context.settings.Value("myhostname"));
+  const std::string origin = LowerAscii(PostfixOrigin(context).value_or(hostname));
+  const PostfixLookup map(
+      ReadPostfixTables(context.settings.Value("virtual_alias_maps"), context.read).entries);
+  const PostfixEntry* entry = map.Find({"postmaster@" + hostname, "postmaster"}, {});
+  std::string address;
+  for (int round = 0; entry != nullptr && round < kRoundsMax; ++round) {
+    const std::vector<std::string> targets = ReadPostfixTargets(entry->value);
+    if (targets.empty()) return std::nullopt;
+    address = targets.front();
+    if (address.find('@') == std::string::npos) address += "@" + origin;
+    std::vector<std::string> keys = {LowerAscii(address)};
+    if (keys.front().ends_with("@" + origin)) keys.push_back(keys[0].substr(0, address.rfind('@')));
+    entry = map.Find(keys, {});
+  }
+  const std::string domain = LowerAscii(address.substr(address.rfind('@') + 1));
+  if (!IsAddress(address) || IsPostfixMachine(domain, hostname)) return std::nullopt;
+  PostfixEntry found = context.settings.At("virtual_alias_maps");
+  found.value = address;
+  return found;
+}
+
 }  // namespace
 
 std::vector<PostfixEntry> ReadPostfixAliasMaps(const PostfixContext& context) {
@@ -93,6 +118,10 @@ std::string WritePostfixPostmaster(const PostfixContext& context, const std::str
   }
   if (settings.IsGiven("2bounce_notice_recipient")) {
     context.notes.Taken(settings.At("2bounce_notice_recipient"));
+  }
+  if (const auto alias = address.empty() ? VirtualPostmaster(context) : std::nullopt) {
+    address = alias->value;
+    from = *alias;
   }
   if (address.empty()) {
     if (const PostfixEntry* const alias = FollowAlias(aliases, "postmaster", &address))

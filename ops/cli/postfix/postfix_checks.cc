@@ -148,6 +148,8 @@ class CheckConverter {
       context_.notes.NotPossible(
           at_, format("a DNS blocklist cannot depend on the names in {}", scope.table->text));
     } else if (rule.kind == PostfixRule::Kind::kVerifyRecipient) {
+      constexpr std::string_view kCode = "unverified_recipient_reject_code";
+      if (context_.settings.Value(kCode).starts_with('2')) return context_.Take(kCode);
       verification_.from = at_;
       const auto recipients = scope.lists.find("recipients");
       if (recipients == scope.lists.end()) {

@@ -9,10 +9,13 @@ namespace {
 
 // A domain that is in several lists belongs to the first.
 constexpr PostfixClass kClasses[] = {
-    {"mydestination", "local_recipient_maps", "local_transport"},
-    {"virtual_alias_domains", "", ""},
-    {"virtual_mailbox_domains", "virtual_mailbox_maps", "virtual_transport"},
-    {"relay_domains", "relay_recipient_maps", "relay_transport"}};
+    {"mydestination", "local_recipient_maps", "local_transport",
+     "unknown_local_recipient_reject_code"},
+    {"virtual_alias_domains", "", "", "unknown_virtual_alias_reject_code"},
+    {"virtual_mailbox_domains", "virtual_mailbox_maps", "virtual_transport",
+     "unknown_virtual_mailbox_reject_code"},
+    {"relay_domains", "relay_recipient_maps", "relay_transport",
+     "unknown_relay_recipient_reject_code"}};
 
 }  // namespace
 

@@ -18,7 +18,8 @@ namespace holdfast::cli {
 struct PostfixClass {
   std::string_view domains;
   std::string_view recipients;
-  std::string_view transport;  // Empty for virtual aliases, which have none.
+  std::string_view transport;    // Empty for virtual aliases, which have none.
+  std::string_view reject_code;  // For an unknown recipient.
 };
 
 // "relay.example.com", "localhost.example.com", "debian".

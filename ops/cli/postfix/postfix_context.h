@@ -31,6 +31,12 @@ struct PostfixContext {
     if (settings.IsGiven(name)) notes.Taken(settings.At(name));
   }
 
+  // Whether the reply code in this setting is temporary. Notes it as converted.
+  bool Defers(std::string_view code_setting) const {
+    Take(code_setting);
+    return settings.Value(code_setting).starts_with('4') || settings.IsOn("soft_bounce");
+  }
+
   // Reads a setting's tables. Notes the setting as converted, except for unusable entries.
   PostfixTables Tables(std::string_view name) const {
     PostfixTables tables = ReadPostfixTables(settings.Value(name), read);

@@ -1,12 +1,15 @@
 // ops/cli/postfix/postfix_domains.h
 // Converts the domains and recipients that Postfix accepts from untrusted clients to relay_domains,
-// or to hosted domains if they are too many for a policy.
+// or to hosted domains if they are too many for a policy. A relay domain that needs aliases or
+// verification accepts mail from the start, and becomes a hosted domain by `hosted convert`.
 // Threads: pure functions.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
+#include "ops/cli/postfix/postfix_aliases.h"
 #include "ops/cli/postfix/postfix_checks.h"
 #include "ops/cli/postfix/postfix_classes.h"
 #include "ops/cli/postfix/postfix_context.h"
@@ -18,7 +21,10 @@ namespace holdfast::cli {
 struct PostfixHostedLists {
   std::string domains;
   std::string recipients;
-  std::vector<std::string> to_verify;  // Relay domains for `holdfast hosted convert`.
+  std::string aliases;
+  bool has_unlisted_targets = false;  // The aliases need --force.
+  // Relay domains for `holdfast hosted convert`, by profile.
+  std::map<std::string, std::vector<std::string>> to_convert;
 };
 
 struct PostfixDomainOptions {
@@ -27,6 +33,9 @@ struct PostfixDomainOptions {
   // Makes hosted domains even if the policy could hold them.
   bool prefer_hosted = false;
   PostfixVerification verification;
+  PostfixAliases aliases;
+  std::string postmaster;
+  bool defers_relaying = false;  // Mail for other domains gets a temporary error.
 };
 
 // Domains whose mail is forwarded by SMTP or LMTP become relay domains, whatever their Postfix

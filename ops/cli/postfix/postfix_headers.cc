@@ -176,7 +176,7 @@ void ConvertPostfixDroppedHeaders(const PostfixContext& context, bool has_incomi
   }
   if (names.empty()) return;
   rules->Add(at, format("  remove_headers: [{}]\n", names));
-  if (has_incoming) context.notes.NotPossible(at, kPostfixOnlyOwnClients);
+  if (has_incoming) context.notes.Differs(at, kPostfixOnlyOwnClients);
 }
 
 }  // namespace holdfast::cli

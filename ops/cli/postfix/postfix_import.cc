@@ -37,6 +37,13 @@ constexpr std::string_view kNodeHead =
     "policy_file: \"/etc/holdfast/policy.textproto\"\n"
     "secrets_key_file: \"/etc/holdfast/secrets.key\"\n";
 
+constexpr std::string_view kGeneralDifferences[] = {
+    "an ambiguous address field may be read differently: `Berg, Bo <bo@a.example>` is one mailbox "
+    "in From and Reply-To, and the author `\"app@a.example\" <root>` gets no domain",
+    "rules ignore case, and leave `host!user`, `user%host` and attached messages alone",
+    "the greeting and the replies have other texts, and a reply code keeps only its first digit",
+    "at an address literal or without a domain, untrusted clients can write only to postmaster"};
+
 void WriteNames(const PostfixContext& context) {
   const PostfixSettings& settings = context.settings;
   context.Take("mydomain");
@@ -93,16 +100,20 @@ void WriteSmtpUtf8(const PostfixContext& context) {
   constexpr std::string_view kDiscard = "smtpd_discard_ehlo_keywords";
   const bool is_discarded = settings.Lists(kDiscard, "smtputf8");
   context.Take("smtputf8_enable");
-  if (is_discarded) context.Take(kDiscard);
+  const auto is_converted = [](const std::string& word) {
+    return word == "smtputf8" || word == "silent-discard";
+  };
+  if (std::ranges::all_of(SplitPostfixList(LowerAscii(settings.Value(kDiscard))), is_converted))
+    context.Take(kDiscard);
   if (!is_discarded && settings.IsOn("smtputf8_enable")) return;
   context.policy.AddField("Incoming mail.", "inbound", "smtputf8: false",
                           settings.At(is_discarded ? kDiscard : "smtputf8_enable"));
 }
 
 // A REDIRECT overrides the address maps, so they come last.
-void WriteRules(const PostfixContext& context, const PostfixClasses& classes,
-                const std::vector<PostfixServer>& servers, const std::string& postmaster,
-                PostfixMailRules* rules) {
+PostfixAliases WriteRules(const PostfixContext& context, const PostfixClasses& classes,
+                          const std::vector<PostfixServer>& servers, const std::string& postmaster,
+                          PostfixMailRules* rules) {
   const std::string hostname = LowerAscii(context.settings.Value("myhostname"));
   const auto is_public = [](const PostfixServer& server) {
     return server.accepts_untrusted && !std::ranges::all_of(server.addresses, IsLoopbackText);
@@ -114,9 +125,11 @@ void WriteRules(const PostfixContext& context, const PostfixClasses& classes,
                             std::ranges::any_of(classes.patterns(), is_mail_domain);
   const std::optional<PostfixNewFrom> from =
       ConvertPostfixHeaderChecks(context, servers, has_incoming, rules);
-  ConvertPostfixMaps(context, {classes, servers, postmaster, from, has_incoming}, rules);
+  PostfixAliases aliases =
+      ConvertPostfixMaps(context, {classes, servers, postmaster, from, has_incoming}, rules);
   ConvertPostfixDroppedHeaders(context, has_incoming, rules);
   rules->Write();
+  return aliases;
 }
 
 // Settings that are evaluated along with others and have no line of their own in the policy.
@@ -153,8 +166,7 @@ void TellRead(const PostfixContext& context) {
       context.notes.Taken(settings.At(name));
     }
   };
-  tell("smtpd_reject_unlisted_recipient", !settings.IsOn("smtpd_reject_unlisted_recipient"),
-       "unlisted recipients are always refused: remove the recipient lists from the policy");
+  context.Take("smtpd_reject_unlisted_recipient");
   tell("append_at_myorigin", !settings.IsOn("append_at_myorigin"),
        "a name without a domain always gets one");
   tell("smtp_sasl_mechanism_filter",
@@ -197,6 +209,21 @@ std::string NearestTo(const std::string& name) {
   return nearest ? format("; did you mean `{}`?", *nearest) : "";
 }
 
+void TellMeaning(const PostfixContext& context, const PostfixEntry& entry,
+                 const PostfixMeaning& meaning, const std::string& value) {
+  const std::string lower = LowerAscii(value);
+  if (!meaning.harmless.empty()) {
+    const auto begins = [&](const std::string& one) {
+      return lower.starts_with(one) || entry.value == one;
+    };
+    if (std::ranges::any_of(SplitPostfixList(meaning.harmless), begins))
+      return context.notes.NoMeaning(entry, "this value needs no setting");
+  } else if (meaning.verdict == PostfixVerdict::kNotPossible && IsPostfixOff(lower)) {
+    return context.notes.NoMeaning(entry, "it is off");
+  }
+  context.notes.Add(meaning.verdict, entry, meaning.reason);
+}
+
 // Settings that have no verdict yet.
 void ReportRemaining(const PostfixContext& context, const std::vector<PostfixEntry>& main) {
   std::set<std::string, std::less<>> names = context.settings.NamesInValues();
@@ -215,13 +242,7 @@ void ReportRemaining(const PostfixContext& context, const std::vector<PostfixEnt
     }
     if (context.notes.Has(entry)) continue;
     if (const std::optional<PostfixMeaning> meaning = MeaningOfPostfixName(entry.name)) {
-      const bool is_off = meaning->verdict == PostfixVerdict::kNotPossible &&
-                          IsPostfixOff(LowerAscii(context.settings.Value(entry.name)));
-      if (is_off) {
-        context.notes.NoMeaning(entry, "it is off");
-      } else {
-        context.notes.Add(meaning->verdict, entry, meaning->reason);
-      }
+      TellMeaning(context, entry, *meaning, context.settings.Value(entry.name));
     } else if (names.contains(entry.name)) {
       context.notes.NoMeaning(entry,
                               "a user-defined parameter: its value is expanded where it is used");
@@ -241,11 +262,8 @@ void TellOverrides(const PostfixContext& context, const PostfixService& service)
     if (context.notes.Has(own)) continue;
     const std::string value = settings.Value(own.name);
     const std::optional<PostfixMeaning> meaning = MeaningOfPostfixName(own.name);
-    if (meaning && meaning->verdict == PostfixVerdict::kNotPossible &&
-        IsPostfixOff(LowerAscii(value))) {
-      context.notes.NoMeaning(own, "it is off");
-    } else if (meaning) {
-      context.notes.Add(meaning->verdict, own, meaning->reason);
+    if (meaning) {
+      TellMeaning(context, own, *meaning, value);
     } else if (value == context.settings.Value(own.name)) {
       context.notes.NoMeaning(own, "the service has the same value as main.cf");
     } else if (own_names.contains(own.name)) {
@@ -299,12 +317,14 @@ PostfixImport ImportPostfix(const PostfixSource& source) {
   std::vector<PostfixServer> servers = ReadPostfixServers(context);
   PostfixMailRules rules(context);
   WritePostfixAccess(context, classes, &servers, &rules);
-  WriteRules(context, classes, servers, postmaster, &rules);
+  const PostfixAliases aliases = WriteRules(context, classes, servers, postmaster, &rules);
   PostfixRouting routing(context, classes, &rules);
   const bool accepts_untrusted = std::ranges::any_of(servers, &PostfixServer::accepts_untrusted);
   const PostfixVerification verification = WritePostfixChecks(context, servers);
-  result.hosted = WritePostfixDomains(context, classes, &routing,
-                                      {accepts_untrusted, source.prefer_hosted, verification});
+  result.hosted = WritePostfixDomains(
+      context, classes, &routing,
+      {accepts_untrusted, source.prefer_hosted, verification, aliases, postmaster,
+       std::ranges::any_of(servers, &PostfixServer::defers_relaying)});
   routing.Write();
   WritePostfixMilters(context, servers);
   const std::vector<PostfixSecret> zones = WritePostfixBlocklists(context, servers);
@@ -330,6 +350,9 @@ PostfixImport ImportPostfix(const PostfixSource& source) {
       &notes);
   result.secrets = routing.Secrets();
   result.secrets.insert(result.secrets.end(), zones.begin(), zones.end());
+  result.certificates = routing.CertificateCommands();
+  result.general.assign(std::begin(kGeneralDifferences), std::end(kGeneralDifferences));
+  result.general.insert(result.general.end(), notes.general().begin(), notes.general().end());
   result.findings = notes.Sorted();
   return result;
 }

@@ -215,10 +215,54 @@ TEST(PostfixChecksTest, VerifiedDomainsStayInThePolicyUntilTheyAreConverted) {
   const Imported imported = WithNetworks(
       "relay_domains = a.example b.example\nrelay_transport = lmtp:inet:store.example\n"
       "smtpd_recipient_restrictions = inline:{a.example=reject_unverified_recipient}");
-  EXPECT_EQ(imported.result().hosted.to_verify, std::vector<std::string>{"a.example"});
+  EXPECT_EQ(imported.result().hosted.to_convert.at("postfix"),
+            std::vector<std::string>{"a.example"});
   EXPECT_EQ(imported.Relayed(), ".a.example .b.example a.example b.example");
   EXPECT_TRUE(Has(imported.policy(), "\"b.example\" next_hop: \"lmtp:[store.example]:24\" }"));
-  EXPECT_TRUE(Has(imported.Lost("smtpd_recipient_restrictions"), "at .a.example is accepted"));
+  EXPECT_TRUE(Has(imported.policy(), "include_subdomains: true"));
+  EXPECT_EQ(imported.Lost("smtpd_recipient_restrictions"), "");
+}
+
+TEST(PostfixGatewayTest, AnAliasKeepsTheTargetsInHostedDomains) {
+  const Imported imported = WithNetworks(
+      "virtual_alias_maps = inline:{ {a@corp.example = b@corp.example, c@far.example} }");
+  EXPECT_EQ(imported.result().hosted.aliases, "a@corp.example b@corp.example\n");
+  EXPECT_TRUE(Has(imported.Lost("a@corp.example"), "only the targets in hosted domains"));
+  EXPECT_FALSE(imported.IsTaken("virtual_alias_maps"));
+}
+
+TEST(PostfixGatewayTest, AnAliasWhoseTargetWouldBeRewrittenAgainIsReported) {
+  const Imported imported = WithNetworks(
+      "virtual_alias_maps = inline:{a@corp.example=b@corp.example}\n"
+      "recipient_canonical_maps = inline:{b@corp.example=c@corp.example}");
+  EXPECT_EQ(imported.result().hosted.aliases, "b@corp.example c@corp.example\n");
+  EXPECT_TRUE(Has(imported.Lost("a@corp.example"), "rewritten again"));
+}
+
+TEST(PostfixGatewayTest, APermitThatIsNotImportedIsReportedAsARefusal) {
+  const Imported imported =
+      WithNetworks("smtpd_relay_restrictions = permit_mynetworks, permit_mx_backup, reject");
+  EXPECT_EQ(imported.Relayed(), ".corp.example corp.example");
+  EXPECT_TRUE(Has(imported.Lost("smtpd_relay_restrictions"), "refused until you add it"));
+}
+
+TEST(PostfixGatewayTest, ASettingThatClientsNoticeIsReportedUnlessItsValueIsHarmless) {
+  for (const auto& [name, harmless, other] : {std::tuple("maps_rbl_reject_code", "554", "450"),
+                                              {"strict_rfc821_envelopes", "no", "yes"},
+                                              {"fast_flush_domains", "$relay_domains", ""}}) {
+    EXPECT_EQ(WithNetworks(format("{} = {}", name, harmless)).Lost(name), "");
+    EXPECT_NE(WithNetworks(format("{} = {}", name, other)).Lost(name), "") << name;
+  }
+}
+
+TEST(PostfixGatewayTest, DefaultsNeedNoDecision) {
+  const Imported imported = WithNetworks("relayhost = [smtp.example]");
+  for (const std::string name : {"local_header_rewrite_clients", "message_drop_headers"}) {
+    EXPECT_EQ(imported.Lost(name), "");
+    EXPECT_TRUE(std::ranges::any_of(imported.result().general, [&](const std::string& line) {
+      return line.starts_with(name);
+    })) << name;
+  }
 }
 
 TEST(PostfixChecksTest, SmtpUtf8StaysOff) {
@@ -534,7 +578,6 @@ TEST(PostfixRulesTest, AnExpressionMayKeepTheLocalPart) {
 
 TEST(PostfixRulesTest, MapsThatAlsoAffectedIncomingMailAreReported) {
   for (const auto& [name, value] : {std::pair("always_bcc", "a@x.example"),
-                                    {"virtual_alias_maps", "inline:{a@corp.example=b@x.example}"},
                                     {"sender_canonical_maps", "inline:{b=a@x.example}"},
                                     {"header_checks", "static:{BCC a@x.example}"}}) {
     const std::string line = format("{} = {}", name, value);
@@ -633,7 +676,8 @@ TEST(PostfixRoutesTest, TwoHostsCanBeAPrimary) {
   const Imported imported = WithNetworks(
       "relay_transport = smtp:[a.example],[b.example]:26\n"
       "smtpd_recipient_restrictions = reject_unverified_recipient");
-  EXPECT_EQ(imported.result().hosted.to_verify, std::vector<std::string>{"corp.example"});
+  EXPECT_EQ(imported.result().hosted.to_convert.at("postfix"),
+            std::vector<std::string>{"corp.example"});
 }
 
 TEST(PostfixNodeTest, OldDevicesNeedAnExplicitSetting) {

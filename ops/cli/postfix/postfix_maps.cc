@@ -61,9 +61,10 @@ class MapConverter {
     AddDerivedKeys();
   }
 
-  void Convert() {
+  PostfixAliases Convert() {
     ConvertRewrites();
-    Emit("recipients", Evaluate([&](const auto& key) { return Redirect(key); }, true));
+    PostfixAliases aliases = IncomingAliases();
+    Emit("recipients", Evaluate([&](const auto& key) { return Redirect(key); }, true, aliases));
     for (const std::string_view name : {"always_bcc", "sender_bcc_maps", "recipient_bcc_maps"}) {
       if (settings_.Value(name).empty()) continue;
       const std::string role = name.starts_with("recipient") ? "recipient" : "sender";
@@ -73,6 +74,7 @@ class MapConverter {
       Emit(role + "s", copies);
     }
     if (has_effect_) TellPostfixOverride(context_, inputs_.servers, "no_address_mappings");
+    return aliases;
   }
 
  private:
@@ -278,6 +280,46 @@ class MapConverter {
     return lines;
   }
 
+  bool PassesExtension(const std::string& key, const std::set<std::string>& targets) {
+    const std::string local_part = LocalPartOfKey(key);
+    if (delimiters_.empty() || local_part.empty() ||
+        local_part.find_first_of(delimiters_) != std::string::npos) {
+      return true;
+    }
+    const auto extended = [this](std::string address) {
+      const size_t at = std::min(address.rfind('@'), address.size());
+      return address.insert(at, format("{}extension", delimiters_.front()));
+    };
+    std::set<std::string> expected;
+    for (const std::string& target : targets) expected.insert(extended(target));
+    std::set<std::string> found;
+    used_.clear();
+    Expand(Canonical(extended(key), "envelope", "recipient"), {}, &found);
+    return found == expected;
+  }
+
+  PostfixAliases IncomingAliases() {
+    PostfixAliases aliases;
+    for (const std::string& key : keys_) {
+      const std::string domain = DomainOfKey(key);
+      if (!inputs_.has_incoming || domain.starts_with('.') ||
+          inputs_.classes.Find(domain).of == nullptr)
+        continue;
+      // The maps with which smtpd(8) validates a recipient.
+      for (const char* const name :
+           {"recipient_canonical_maps", "canonical_maps", "virtual_alias_maps"}) {
+        used_.clear();
+        if (Look(name, key).empty()) continue;
+        PostfixAlias& alias = aliases[key] = {{}, settings_.At(name)};
+        if (!Expand(Canonical(key, "envelope", "recipient"), {}, &alias.targets))
+          alias.targets.clear();
+        alias.passes_extension = PassesExtension(key, alias.targets);
+        break;
+      }
+    }
+    return aliases;
+  }
+
   std::string Redirect(const std::string& key) {
     std::string lines = Deliver("redirect_to", key);
     if (lines == PostfixTargetLine("redirect_to", key)) return "";
@@ -381,7 +423,8 @@ class MapConverter {
                delimiters_.front()));
   }
 
-  PostfixResults Evaluate(const FieldsOfKey& fields_of, bool by_recipient) {
+  PostfixResults Evaluate(const FieldsOfKey& fields_of, bool by_recipient,
+                          const PostfixAliases& incoming = {}) {
     PostfixResults results;
     for (const std::string& key : keys_) {
       const std::string domain = key.ends_with('@') ? "*" : DomainOfKey(key);
@@ -399,7 +442,7 @@ class MapConverter {
       results.sources.emplace(fields, used.front());
       has_effect_ = true;
       const bool is_wide = domain == "*" || domain.starts_with('.');
-      if (!inputs_.has_incoming ||
+      if (!inputs_.has_incoming || incoming.contains(key) ||
           (by_recipient && !is_wide && inputs_.classes.Find(domain).of == nullptr))
         continue;
       for (const std::string_view name : used) {
@@ -443,15 +486,15 @@ class MapConverter {
 
 }  // namespace
 
-void ConvertPostfixMaps(const PostfixContext& context, const PostfixMapInputs& inputs,
-                        PostfixMailRules* rules) {
+PostfixAliases ConvertPostfixMaps(const PostfixContext& context, const PostfixMapInputs& inputs,
+                                  PostfixMailRules* rules) {
   for (const std::string_view name :
        {"canonical_classes", "masquerade_classes", "masquerade_domains",
         "propagate_unmatched_extensions", "recipient_canonical_classes", "sender_canonical_classes",
         "virtual_maps"}) {
     context.Take(name);
   }
-  MapConverter(context, inputs, rules).Convert();
+  return MapConverter(context, inputs, rules).Convert();
 }
 
 }  // namespace holdfast::cli

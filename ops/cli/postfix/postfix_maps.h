@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "ops/cli/postfix/postfix_aliases.h"
 #include "ops/cli/postfix/postfix_classes.h"
 #include "ops/cli/postfix/postfix_headers.h"
 #include "ops/cli/postfix/postfix_rules.h"
@@ -24,7 +25,8 @@ struct PostfixMapInputs {
   bool has_incoming;  // Postfix accepted mail from untrusted clients, which rules do not cover.
 };
 
-void ConvertPostfixMaps(const PostfixContext& context, const PostfixMapInputs& inputs,
-                        PostfixMailRules* rules);
+// Returns what the maps do to the recipients of incoming mail.
+PostfixAliases ConvertPostfixMaps(const PostfixContext& context, const PostfixMapInputs& inputs,
+                                  PostfixMailRules* rules);
 
 }  // namespace holdfast::cli

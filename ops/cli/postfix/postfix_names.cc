@@ -11,6 +11,7 @@ struct Group {
   PostfixVerdict verdict;
   std::string_view reason;
   std::string_view names;
+  std::string_view harmless = {};  // As in PostfixMeaning.
 };
 
 // Together with those that postfix_import.cc and its neighbours read, these are all names of
@@ -22,10 +23,6 @@ constexpr Group kGroups[] = {
      "milter_header_checks mime_header_checks nested_header_checks smtp_body_checks "
      "smtp_mime_header_checks smtp_nested_header_checks"},
     {PostfixVerdict::kNotPossible,
-     "SMTP content filters are not supported, so this mail is not filtered: add the filter to "
-     "`milters`",
-     "content_filter smtpd_proxy_filter"},
-    {PostfixVerdict::kNotPossible,
      "milters cannot be selected by client address: only those of smtpd_milters are imported",
      "smtpd_milter_maps"},
     {PostfixVerdict::kNoMeaning, "no service uses it",
@@ -35,8 +32,7 @@ constexpr Group kGroups[] = {
     {PostfixVerdict::kNotPossible,
      "clients cannot authenticate with a certificate: trust their network, or create a user",
      "relay_clientcerts smtpd_tls_ask_ccert smtpd_tls_req_ccert"},
-    {PostfixVerdict::kNotPossible,
-     "a client certificate is presented only on routes with `client_certificate`",
+    {PostfixVerdict::kNoMeaning, "no route presents this certificate",
      "smtp_tls_cert_file smtp_tls_chain_files smtp_tls_dcert_file smtp_tls_eccert_file"},
     {PostfixVerdict::kNotPossible, "SNI is not supported: all clients get the same certificate",
      "tls_server_sni_maps"},
@@ -72,6 +68,87 @@ constexpr Group kGroups[] = {
      "smtp_tls_per_site"},
     {PostfixVerdict::kNotPossible, "sender addresses are not checked against recipient lists",
      "smtpd_reject_unlisted_sender"},
+    {PostfixVerdict::kNotPossible,
+     "messages and commands are not checked this strictly, so more mail is accepted: use a "
+     "milter",
+     "strict_7bit_headers strict_8bitmime strict_8bitmime_body strict_mime_encoding_domain "
+     "strict_rfc821_envelopes strict_smtputf8"},
+    {PostfixVerdict::kNotPossible,
+     "the extensions and commands of SMTP cannot be turned off or changed",
+     "disable_mime_output_conversion force_mime_input_conversion "
+     "smtp_discard_ehlo_keyword_address_maps smtp_discard_ehlo_keywords smtp_never_send_ehlo "
+     "smtpd_command_filter smtpd_discard_ehlo_keyword_address_maps smtpd_discard_ehlo_keywords "
+     "smtpd_noop_commands smtpd_sasl_exceptions_networks"},
+    {PostfixVerdict::kNotPossible, "XFORWARD is not supported",
+     "lmtp_send_xforward_command smtp_send_xforward_command smtpd_authorized_xforward_hosts"},
+    {PostfixVerdict::kNotPossible,
+     "DNS answers are used as they are, and mail waits while an MX lookup fails",
+     "ignore_mx_lookup_error smtp_defer_if_no_mx_address_found smtp_dns_reply_filter "
+     "smtpd_dns_reply_filter"},
+    {PostfixVerdict::kNotPossible, "such addresses are refused from untrusted clients",
+     "allow_untrusted_routing resolve_null_domain resolve_numeric_domain"},
+    {PostfixVerdict::kNotPossible,
+     "missing header fields are added only to the mail of your own clients",
+     "always_add_missing_headers"},
+    {PostfixVerdict::kNotPossible, "replies have no footer, and their texts cannot be replaced",
+     "postscreen_reject_footer postscreen_reject_footer_maps smtpd_reject_filter_maps "
+     "smtpd_reject_footer smtpd_reject_footer_maps"},
+    {PostfixVerdict::kNotPossible, "senders are not told when delayed mail has been delivered",
+     "confirm_delay_cleared"},
+    {PostfixVerdict::kNotPossible,
+     "not imported for LMTP: use `rules`, or `fallback` and `ehlo_name` in the route",
+     "lmtp_body_checks lmtp_fallback_relay lmtp_generic_maps lmtp_header_checks lmtp_lhlo_name "
+     "lmtp_mime_header_checks lmtp_nested_header_checks lmtp_reply_filter"},
+    {PostfixVerdict::kNotPossible, "postscreen's protocol tests are not made",
+     "postscreen_bare_newline_enable postscreen_non_smtp_command_enable "
+     "postscreen_pipelining_enable"},
+    {PostfixVerdict::kNotPossible, "postscreen's protocol tests are not made",
+     "postscreen_greet_action", "ignore"},
+    {PostfixVerdict::kNotPossible, "verification probes take the same route as mail",
+     "address_verify_default_transport address_verify_local_transport "
+     "address_verify_relay_transport address_verify_relayhost "
+     "address_verify_sender_dependent_default_transport_maps "
+     "address_verify_sender_dependent_relayhost_maps address_verify_transport_maps "
+     "address_verify_virtual_transport"},
+    {PostfixVerdict::kNotPossible, "what Postfix refused with this code is deferred",
+     "access_map_defer_code defer_code", "4"},
+    {PostfixVerdict::kNotPossible, "a client on a DNS blocklist is refused, and not deferred",
+     "maps_rbl_reject_code", "5"},
+    {PostfixVerdict::kNotPossible, "a check that cannot be decided defers the mail",
+     "reject_tempfail_action unknown_address_tempfail_action "
+     "unknown_helo_hostname_tempfail_action",
+     "defer"},
+    {PostfixVerdict::kNotPossible,
+     "while the primary is down, unverified recipients are accepted up to the profile's "
+     "unverified_per_hour_max, and then deferred",
+     "unverified_recipient_defer_code", "4"},
+    {PostfixVerdict::kNotPossible,
+     "any client may send ETRN for a relay or hosted domain, with an effect at most once a "
+     "minute",
+     "fast_flush_domains", "$relay_domains"},
+    {PostfixVerdict::kNotPossible,
+     "any client may send ETRN for a relay or hosted domain, with an effect at most once a "
+     "minute",
+     "smtpd_etrn_restrictions"},
+    {PostfixVerdict::kNotPossible,
+     "the address families take turns: set `ip_families` in `attempts` to use only one",
+     "smtp_address_preference", "any"},
+    {PostfixVerdict::kNotPossible,
+     "not imported: set `addresses_per_attempt_max` in the policy's `outbound`",
+     "smtp_mx_address_limit", "5"},
+    {PostfixVerdict::kNotPossible,
+     "one timeout covers all commands: set `command_timeout` in `attempts`", "smtp_mail_timeout",
+     "300 5m"},
+    {PostfixVerdict::kNotPossible, "a client must send HELO or EHLO", "smtpd_helo_required", "yes"},
+    {PostfixVerdict::kNotPossible, "after a 5xx greeting, the next host is always tried",
+     "smtp_skip_5xx_greeting", "yes"},
+    {PostfixVerdict::kNotPossible, "EHLO is always tried first", "smtp_always_send_ehlo", "yes"},
+    {PostfixVerdict::kNotPossible,
+     "the node file has one value for all listeners and routes, that of main.cf",
+     "hopcount_limit smtp_connect_timeout smtp_connection_cache_time_limit "
+     "smtp_data_done_timeout smtp_data_init_timeout smtp_data_xfer_timeout smtp_helo_timeout "
+     "smtp_rcpt_timeout smtp_starttls_timeout smtpd_hard_error_limit smtpd_starttls_timeout "
+     "smtpd_timeout"},
     {PostfixVerdict::kNoMeaning, "there is no local delivery",
      "alias_database allow_mail_to_commands allow_mail_to_files allow_min_user biff "
      "command_execution_directory command_expansion_filter command_time_limit default_privs "
@@ -86,57 +163,49 @@ constexpr Group kGroups[] = {
      "virtual_delivery_status_filter virtual_gid_maps virtual_mailbox_base "
      "virtual_mailbox_limit virtual_mailbox_lock virtual_minimum_uid virtual_uid_maps"},
     {PostfixVerdict::kNoMeaning, "rules have no such option",
-     "allow_untrusted_routing domain_to_ascii "
-     "empty_address_default_transport_maps_lookup_key "
+     "domain_to_ascii empty_address_default_transport_maps_lookup_key "
      "empty_address_local_login_sender_maps_lookup_key empty_address_recipient "
      "empty_address_relayhost_maps_lookup_key enable_original_recipient "
-     "header_address_token_limit "
-     "relocated_prefix_enable resolve_dequoted_address "
-     "resolve_null_domain resolve_numeric_domain swap_bangpath "
+     "header_address_token_limit relocated_prefix_enable resolve_dequoted_address swap_bangpath "
      "virtual_alias_address_length_limit virtual_alias_expansion_limit "
      "virtual_alias_recursion_limit"},
     {PostfixVerdict::kNoMeaning, "LMTP routes use the SMTP client's settings",
      "lmtp_address_preference lmtp_address_verify_target lmtp_assume_final "
-     "lmtp_balance_inet_protocols lmtp_bind_address lmtp_bind_address6 "
-     "lmtp_bind_address_enforce lmtp_body_checks lmtp_cache_connection "
-     "lmtp_cname_overrides_servername lmtp_connect_timeout lmtp_connection_cache_destinations "
-     "lmtp_connection_cache_on_demand lmtp_connection_cache_time_limit "
-     "lmtp_connection_reuse_count_limit lmtp_connection_reuse_time_limit "
-     "lmtp_data_done_timeout lmtp_data_init_timeout lmtp_data_xfer_timeout "
-     "lmtp_defer_if_no_mx_address_found lmtp_delivery_status_filter "
+     "lmtp_balance_inet_protocols lmtp_bind_address lmtp_bind_address6 lmtp_bind_address_enforce "
+     "lmtp_cache_connection lmtp_cname_overrides_servername lmtp_connect_timeout "
+     "lmtp_connection_cache_destinations lmtp_connection_cache_on_demand "
+     "lmtp_connection_cache_time_limit lmtp_connection_reuse_count_limit "
+     "lmtp_connection_reuse_time_limit lmtp_data_done_timeout lmtp_data_init_timeout "
+     "lmtp_data_xfer_timeout lmtp_defer_if_no_mx_address_found lmtp_delivery_status_filter "
      "lmtp_discard_lhlo_keyword_address_maps lmtp_discard_lhlo_keywords lmtp_dns_reply_filter "
-     "lmtp_dns_resolver_options lmtp_dns_support_level lmtp_enforce_tls lmtp_fallback_relay "
-     "lmtp_generic_maps lmtp_header_checks lmtp_host_lookup lmtp_lhlo_name lmtp_lhlo_timeout "
-     "lmtp_line_length_limit lmtp_log_tls_feature_status lmtp_mail_timeout "
-     "lmtp_mime_header_checks lmtp_min_data_rate lmtp_mx_address_limit lmtp_mx_session_limit "
-     "lmtp_nested_header_checks lmtp_per_record_deadline lmtp_per_request_deadline "
-     "lmtp_pix_workaround_delay_time lmtp_pix_workaround_maps "
+     "lmtp_dns_resolver_options lmtp_dns_support_level lmtp_enforce_tls lmtp_host_lookup "
+     "lmtp_lhlo_timeout lmtp_line_length_limit lmtp_log_tls_feature_status lmtp_mail_timeout "
+     "lmtp_min_data_rate lmtp_mx_address_limit lmtp_mx_session_limit lmtp_per_record_deadline "
+     "lmtp_per_request_deadline lmtp_pix_workaround_delay_time lmtp_pix_workaround_maps "
      "lmtp_pix_workaround_threshold_time lmtp_pix_workarounds lmtp_quit_timeout "
-     "lmtp_quote_rfc821_envelope lmtp_randomize_addresses lmtp_rcpt_timeout lmtp_reply_filter "
+     "lmtp_quote_rfc821_envelope lmtp_randomize_addresses lmtp_rcpt_timeout "
      "lmtp_requiretls_policy lmtp_rset_timeout lmtp_sasl_auth_cache_name "
      "lmtp_sasl_auth_cache_time lmtp_sasl_auth_enable lmtp_sasl_auth_soft_bounce "
      "lmtp_sasl_mechanism_filter lmtp_sasl_password_maps lmtp_sasl_password_result_delimiter "
      "lmtp_sasl_path lmtp_sasl_security_options lmtp_sasl_tls_security_options "
      "lmtp_sasl_tls_verified_security_options lmtp_sasl_type lmtp_send_dummy_mail_auth "
-     "lmtp_send_xforward_command lmtp_sender_dependent_authentication lmtp_skip_5xx_greeting "
-     "lmtp_skip_quit_response lmtp_starttls_timeout lmtp_tcp_port lmtp_tls_CAfile "
-     "lmtp_tls_CApath lmtp_tls_block_early_mail_reply lmtp_tls_cert_file lmtp_tls_chain_files "
-     "lmtp_tls_ciphers lmtp_tls_connection_reuse lmtp_tls_dcert_file lmtp_tls_dkey_file "
-     "lmtp_tls_eccert_file lmtp_tls_eckey_file lmtp_tls_enable_rpk lmtp_tls_enforce_peername "
-     "lmtp_tls_enforce_sts_mx_patterns lmtp_tls_exclude_ciphers "
-     "lmtp_tls_fingerprint_cert_match lmtp_tls_fingerprint_digest "
-     "lmtp_tls_force_insecure_host_tlsa_lookup lmtp_tls_key_file lmtp_tls_loglevel "
-     "lmtp_tls_loglevel_maps lmtp_tls_mandatory_ciphers lmtp_tls_mandatory_exclude_ciphers "
-     "lmtp_tls_mandatory_protocols lmtp_tls_note_starttls_offer lmtp_tls_per_site "
-     "lmtp_tls_policy_maps lmtp_tls_protocols lmtp_tls_scert_verifydepth "
-     "lmtp_tls_secure_cert_match lmtp_tls_security_level lmtp_tls_servername "
-     "lmtp_tls_session_cache_database lmtp_tls_session_cache_timeout lmtp_tls_trace_size_limit "
-     "lmtp_tls_trust_anchor_file lmtp_tls_verify_cert_match lmtp_tls_wrappermode lmtp_use_tls "
-     "lmtp_xforward_timeout"},
+     "lmtp_sender_dependent_authentication lmtp_skip_5xx_greeting lmtp_skip_quit_response "
+     "lmtp_starttls_timeout lmtp_tcp_port lmtp_tls_CAfile lmtp_tls_CApath "
+     "lmtp_tls_block_early_mail_reply lmtp_tls_cert_file lmtp_tls_chain_files lmtp_tls_ciphers "
+     "lmtp_tls_connection_reuse lmtp_tls_dcert_file lmtp_tls_dkey_file lmtp_tls_eccert_file "
+     "lmtp_tls_eckey_file lmtp_tls_enable_rpk lmtp_tls_enforce_peername "
+     "lmtp_tls_enforce_sts_mx_patterns lmtp_tls_exclude_ciphers lmtp_tls_fingerprint_cert_match "
+     "lmtp_tls_fingerprint_digest lmtp_tls_force_insecure_host_tlsa_lookup lmtp_tls_key_file "
+     "lmtp_tls_loglevel lmtp_tls_loglevel_maps lmtp_tls_mandatory_ciphers "
+     "lmtp_tls_mandatory_exclude_ciphers lmtp_tls_mandatory_protocols "
+     "lmtp_tls_note_starttls_offer lmtp_tls_per_site lmtp_tls_policy_maps lmtp_tls_protocols "
+     "lmtp_tls_scert_verifydepth lmtp_tls_secure_cert_match lmtp_tls_security_level "
+     "lmtp_tls_servername lmtp_tls_session_cache_database lmtp_tls_session_cache_timeout "
+     "lmtp_tls_trace_size_limit lmtp_tls_trust_anchor_file lmtp_tls_verify_cert_match "
+     "lmtp_tls_wrappermode lmtp_use_tls lmtp_xforward_timeout"},
     {PostfixVerdict::kNoMeaning, "applies only to postscreen",
      "dnsblog_reply_delay dnsblog_service_name postscreen_allowlist_interfaces "
-     "postscreen_bare_newline_action postscreen_bare_newline_enable "
-     "postscreen_bare_newline_ttl postscreen_blacklist_action "
+     "postscreen_bare_newline_action postscreen_bare_newline_ttl postscreen_blacklist_action "
      "postscreen_cache_cleanup_interval postscreen_cache_map postscreen_cache_retention_time "
      "postscreen_client_connection_count_limit postscreen_command_count_limit "
      "postscreen_command_filter postscreen_command_time_limit postscreen_denylist_action "
@@ -145,13 +214,11 @@ constexpr Group kGroups[] = {
      "postscreen_dnsbl_allowlist_threshold postscreen_dnsbl_max_ttl postscreen_dnsbl_min_ttl "
      "postscreen_dnsbl_reply_map postscreen_dnsbl_threshold postscreen_dnsbl_timeout "
      "postscreen_dnsbl_ttl postscreen_dnsbl_whitelist_threshold postscreen_enforce_tls "
-     "postscreen_expansion_filter postscreen_forbidden_commands postscreen_greet_action "
-     "postscreen_greet_banner postscreen_greet_ttl postscreen_greet_wait "
-     "postscreen_helo_required postscreen_non_smtp_command_action "
-     "postscreen_non_smtp_command_enable postscreen_non_smtp_command_ttl "
-     "postscreen_pipelining_action postscreen_pipelining_enable postscreen_pipelining_ttl "
-     "postscreen_post_queue_limit postscreen_pre_queue_limit postscreen_reject_footer "
-     "postscreen_reject_footer_maps postscreen_starttls_timeout postscreen_tls_CAfile "
+     "postscreen_expansion_filter postscreen_forbidden_commands postscreen_greet_banner "
+     "postscreen_greet_ttl postscreen_greet_wait postscreen_helo_required "
+     "postscreen_non_smtp_command_action postscreen_non_smtp_command_ttl "
+     "postscreen_pipelining_action postscreen_pipelining_ttl postscreen_post_queue_limit "
+     "postscreen_pre_queue_limit postscreen_starttls_timeout postscreen_tls_CAfile "
      "postscreen_tls_CApath postscreen_tls_always_issue_session_ids postscreen_tls_ask_ccert "
      "postscreen_tls_ccert_verifydepth postscreen_tls_cert_file postscreen_tls_chain_files "
      "postscreen_tls_ciphers postscreen_tls_dcert_file postscreen_tls_dh1024_param_file "
@@ -169,40 +236,31 @@ constexpr Group kGroups[] = {
      "milter_default_action milter_end_of_data_macros milter_end_of_header_macros "
      "milter_helo_macros milter_macro_daemon_name milter_macro_defaults milter_macro_v "
      "milter_mail_macros milter_protocol milter_rcpt_macros milter_unknown_command_macros "
-     "receive_override_options smtpd_command_filter smtpd_proxy_ehlo smtpd_proxy_options "
-     "smtpd_proxy_timeout"},
+     "receive_override_options smtpd_proxy_ehlo smtpd_proxy_options smtpd_proxy_timeout"},
     {PostfixVerdict::kNoMeaning, "applies only to Postfix's own address checks",
-     "address_verify_cache_cleanup_interval address_verify_default_transport "
-     "address_verify_local_transport address_verify_map address_verify_negative_cache "
+     "address_verify_cache_cleanup_interval address_verify_map address_verify_negative_cache "
      "address_verify_negative_expire_time address_verify_negative_refresh_time "
      "address_verify_pending_request_limit address_verify_poll_count address_verify_poll_delay "
      "address_verify_positive_expire_time address_verify_positive_refresh_time "
-     "address_verify_relay_transport address_verify_relayhost address_verify_sender "
-     "address_verify_sender_dependent_default_transport_maps "
-     "address_verify_sender_dependent_relayhost_maps address_verify_sender_ttl "
-     "address_verify_service_name address_verify_transport_maps "
-     "address_verify_virtual_transport default_rbl_reply maps_rbl_reject_code "
-     "permit_mx_backup_networks rbl_reply_maps smtpd_log_access_permit_actions "
+     "address_verify_sender address_verify_sender_ttl address_verify_service_name "
+     "default_rbl_reply permit_mx_backup_networks rbl_reply_maps smtpd_log_access_permit_actions "
      "smtpd_null_access_lookup_key smtpd_policy_service_default_action "
      "smtpd_policy_service_max_idle smtpd_policy_service_max_ttl "
      "smtpd_policy_service_policy_context smtpd_policy_service_request_limit "
      "smtpd_policy_service_retry_delay smtpd_policy_service_timeout "
-     "smtpd_policy_service_try_limit unverified_recipient_defer_code "
-     "unverified_recipient_reject_code unverified_recipient_reject_reason "
-     "unverified_recipient_tempfail_action unverified_sender_defer_code "
-     "unverified_sender_reject_code unverified_sender_reject_reason "
+     "smtpd_policy_service_try_limit unverified_recipient_reject_code "
+     "unverified_recipient_reject_reason unverified_recipient_tempfail_action "
+     "unverified_sender_defer_code unverified_sender_reject_code unverified_sender_reject_reason "
      "unverified_sender_tempfail_action"},
-    {PostfixVerdict::kNoMeaning, "reply codes and texts are not configurable",
-     "access_map_defer_code access_map_reject_code defer_code invalid_hostname_reject_code "
-     "multi_recipient_bounce_reject_code non_fqdn_reject_code plaintext_reject_code "
-     "reject_code reject_tempfail_action relay_domains_reject_code "
+    {PostfixVerdict::kNoMeaning, "no imported check replies with this code",
+     "access_map_reject_code invalid_hostname_reject_code multi_recipient_bounce_reject_code "
+     "non_fqdn_reject_code plaintext_reject_code reject_code relay_domains_reject_code "
+     "unknown_address_reject_code unknown_client_reject_code unknown_hostname_reject_code "
+     "unknown_local_recipient_reject_code unknown_relay_recipient_reject_code "
+     "unknown_virtual_alias_reject_code unknown_virtual_mailbox_reject_code"},
+    {PostfixVerdict::kNoMeaning, "reply texts are not configurable",
      "show_user_unknown_table_name smtpd_banner smtpd_expansion_filter "
-     "smtpd_forbid_bare_newline_reject_code smtpd_reject_filter_maps smtpd_reject_footer "
-     "smtpd_reject_footer_maps unknown_address_reject_code unknown_address_tempfail_action "
-     "unknown_client_reject_code unknown_helo_hostname_tempfail_action "
-     "unknown_hostname_reject_code unknown_local_recipient_reject_code "
-     "unknown_relay_recipient_reject_code unknown_virtual_alias_reject_code "
-     "unknown_virtual_mailbox_reject_code"},
+     "smtpd_forbid_bare_newline_reject_code"},
     {PostfixVerdict::kNoMeaning, "applies only to Postfix's own programs and files",
      "alternate_config_directories anvil_rate_time_unit anvil_status_update_time "
      "application_event_drain_time authorized_flush_users authorized_mailq_users "
@@ -260,44 +318,31 @@ constexpr Group kGroups[] = {
      "trace_service_name trigger_timeout"},
     {PostfixVerdict::kNoMeaning,
      "not configurable: Holdfast follows the standards or decides automatically",
-     "allow_srv_lookup_fallback always_add_missing_headers body_checks_size_limit "
-     "cleanup_replace_stray_cr_lf detect_8bit_encoding_header disable_mime_input_processing "
-     "disable_mime_output_conversion disable_vrfy_command dns_ncache_ttl_fix_enable "
-     "dnssec_probe double_bounce_sender duplicate_filter_limit enable_errors_to "
-     "enable_idna2003_compatibility enable_threaded_bounces force_mime_input_conversion "
-     "header_from_format header_size_limit hopcount_limit ignore_mx_lookup_error "
-     "ignore_srv_lookup_error initial_destination_concurrency line_length_limit "
-     "mime_boundary_length_limit mime_nesting_limit "
-     "non_empty_end_of_header_action queue_run_delay smtp_address_preference "
-     "smtp_address_verify_target smtp_always_send_ehlo smtp_balance_inet_protocols "
-     "smtp_bind_address_enforce smtp_cname_overrides_servername smtp_connect_timeout "
-     "smtp_data_done_timeout smtp_data_init_timeout smtp_data_xfer_timeout "
-     "smtp_defer_if_no_mx_address_found smtp_discard_ehlo_keyword_address_maps "
-     "smtp_discard_ehlo_keywords smtp_dns_reply_filter smtp_dns_resolver_options "
-     "smtp_helo_timeout smtp_line_length_limit smtp_mail_timeout smtp_min_data_rate "
-     "smtp_mx_address_limit smtp_mx_session_limit smtp_never_send_ehlo "
+     "allow_srv_lookup_fallback body_checks_size_limit cleanup_replace_stray_cr_lf "
+     "detect_8bit_encoding_header disable_mime_input_processing disable_vrfy_command "
+     "dns_ncache_ttl_fix_enable dnssec_probe double_bounce_sender duplicate_filter_limit "
+     "enable_errors_to enable_idna2003_compatibility enable_threaded_bounces header_from_format "
+     "header_size_limit ignore_srv_lookup_error initial_destination_concurrency "
+     "line_length_limit mime_boundary_length_limit mime_nesting_limit "
+     "non_empty_end_of_header_action queue_run_delay smtp_address_verify_target "
+     "smtp_balance_inet_protocols smtp_bind_address_enforce smtp_cname_overrides_servername "
+     "smtp_dns_resolver_options smtp_line_length_limit smtp_min_data_rate smtp_mx_session_limit "
      "smtp_per_record_deadline smtp_per_request_deadline smtp_pix_workaround_delay_time "
      "smtp_pix_workaround_maps smtp_pix_workaround_threshold_time smtp_pix_workarounds "
-     "smtp_quit_timeout smtp_quote_rfc821_envelope smtp_randomize_addresses smtp_rcpt_timeout "
-     "smtp_rset_timeout smtp_send_dummy_mail_auth smtp_send_xforward_command "
-     "smtp_skip_4xx_greeting smtp_skip_5xx_greeting smtp_skip_quit_response "
-     "smtp_starttls_timeout smtp_tls_block_early_mail_reply "
-     "smtp_tls_force_insecure_host_tlsa_lookup smtp_xforward_timeout "
-     "smtpd_authorized_xforward_hosts smtpd_client_connection_limit_exceptions "
+     "smtp_quit_timeout smtp_quote_rfc821_envelope smtp_randomize_addresses smtp_rset_timeout "
+     "smtp_send_dummy_mail_auth smtp_skip_4xx_greeting smtp_skip_quit_response "
+     "smtp_tls_block_early_mail_reply smtp_tls_force_insecure_host_tlsa_lookup "
+     "smtp_xforward_timeout smtpd_client_connection_limit_exceptions "
      "smtpd_client_event_limit_exceptions smtpd_client_ipv4_prefix_length "
      "smtpd_client_ipv6_prefix_length smtpd_delay_open_until_valid_rcpt smtpd_delay_reject "
-     "smtpd_discard_ehlo_keyword_address_maps smtpd_discard_ehlo_keywords "
-     "smtpd_dns_reply_filter smtpd_error_sleep_time smtpd_forbid_bare_newline_exclusions "
-     "smtpd_forbid_unauth_pipelining smtpd_forbidden_commands smtpd_hard_error_limit "
-     "smtpd_helo_required smtpd_junk_command_limit smtpd_min_data_rate smtpd_noop_commands "
+     "smtpd_error_sleep_time smtpd_forbid_bare_newline_exclusions smtpd_forbid_unauth_pipelining "
+     "smtpd_forbidden_commands smtpd_junk_command_limit smtpd_min_data_rate "
      "smtpd_peername_lookup smtpd_per_record_deadline smtpd_per_request_deadline "
      "smtpd_recipient_overshoot_limit smtpd_relay_before_recipient_restrictions "
-     "smtpd_soft_error_limit smtpd_starttls_timeout smtpd_timeout smtpd_upstream_proxy_timeout "
-     "smtputf8_autodetect_classes smtputf8_enable strict_7bit_headers strict_8bitmime "
-     "strict_8bitmime_body strict_mime_encoding_domain strict_rfc821_envelopes strict_smtputf8 "
-     "transport_retry_time undisclosed_recipients_header"},
-    {PostfixVerdict::kNoMeaning, "ETRN is not supported: use `holdfast queue retry --destination`",
-     "fast_flush_domains fast_flush_purge_time fast_flush_refresh_time"},
+     "smtpd_soft_error_limit smtpd_upstream_proxy_timeout smtputf8_autodetect_classes "
+     "smtputf8_enable transport_retry_time undisclosed_recipients_header"},
+    {PostfixVerdict::kNoMeaning, "ETRN needs no log of destinations",
+     "fast_flush_purge_time fast_flush_refresh_time"},
     {PostfixVerdict::kNoMeaning, "applies only to QMQP",
      "qmqpd_client_port_logging qmqpd_error_delay qmqpd_timeout"},
     {PostfixVerdict::kNoMeaning,
@@ -324,10 +369,9 @@ constexpr Group kGroups[] = {
      "tls_trace_rate_limit"},
     {PostfixVerdict::kNoMeaning, "TLS session and connection caching are not configurable",
      "smtp_connection_cache_destinations smtp_connection_cache_on_demand "
-     "smtp_connection_cache_time_limit smtp_connection_reuse_time_limit "
-     "smtp_tls_connection_reuse smtp_tls_session_cache_database smtp_tls_session_cache_timeout "
-     "smtpd_tls_always_issue_session_ids smtpd_tls_session_cache_database "
-     "smtpd_tls_session_cache_timeout"},
+     "smtp_connection_reuse_time_limit smtp_tls_connection_reuse smtp_tls_session_cache_database "
+     "smtp_tls_session_cache_timeout smtpd_tls_always_issue_session_ids "
+     "smtpd_tls_session_cache_database smtpd_tls_session_cache_timeout"},
     {PostfixVerdict::kNoMeaning,
      "certificates are verified against the system's certificate authorities",
      "smtp_tls_CAfile smtp_tls_CApath smtp_tls_dane_insecure_mx_policy smtp_tls_enable_rpk "
@@ -347,16 +391,15 @@ constexpr Group kGroups[] = {
      "broken_sasl_auth_clients send_cyrus_sasl_authzid smtp_sasl_auth_cache_name "
      "smtp_sasl_auth_cache_time smtp_sasl_auth_soft_bounce smtp_sasl_security_options "
      "smtp_sasl_tls_security_options smtp_sasl_tls_verified_security_options smtp_sasl_type "
-     "smtpd_sasl_application_name smtpd_sasl_exceptions_networks smtpd_sasl_local_domain "
-     "smtpd_sasl_mechanism_filter smtpd_sasl_response_limit smtpd_sasl_security_options "
-     "smtpd_sasl_service smtpd_sasl_tls_security_options smtpd_sasl_type smtpd_tls_auth_only"},
+     "smtpd_sasl_application_name smtpd_sasl_local_domain smtpd_sasl_mechanism_filter "
+     "smtpd_sasl_response_limit smtpd_sasl_security_options smtpd_sasl_service "
+     "smtpd_sasl_tls_security_options smtpd_sasl_type smtpd_tls_auth_only"},
     {PostfixVerdict::kNoMeaning, "a node has only one certificate",
      "smtp_tls_dkey_file smtp_tls_eckey_file smtp_tls_key_file smtpd_tls_dcert_file "
      "smtpd_tls_dkey_file"},
     {PostfixVerdict::kNoMeaning,
      "these notifications are not sent: use `holdfast status` and the alerts",
-     "bounce_notice_recipient confirm_delay_cleared delay_notice_recipient "
-     "error_notice_recipient"},
+     "bounce_notice_recipient delay_notice_recipient error_notice_recipient"},
 };
 
 using Meanings = std::map<std::string_view, PostfixMeaning>;
@@ -367,7 +410,7 @@ Meanings MakeMeanings() {
     std::string_view rest = group.names;
     while (!rest.empty()) {
       const std::string_view name = rest.substr(0, rest.find(' '));
-      meanings[name] = {group.verdict, group.reason};
+      meanings[name] = {group.verdict, group.reason, group.harmless};
       rest.remove_prefix(std::min(rest.size(), name.size() + 1));
     }
   }

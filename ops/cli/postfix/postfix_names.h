@@ -16,6 +16,8 @@ namespace holdfast::cli {
 struct PostfixMeaning {
   PostfixVerdict verdict = PostfixVerdict::kNoMeaning;
   std::string_view reason;
+  // How the values begin that make no difference, separated by blanks. Empty: see IsPostfixOff().
+  std::string_view harmless = {};
 };
 
 // Nothing: Postfix has no such setting.

@@ -1,9 +1,11 @@
 #include "ops/cli/postfix/postfix_node.h"
 
 #include <algorithm>
+#include <array>
 #include <set>
 
 #include "base/text.h"
+#include "ops/cli/postfix/postfix_limits.h"
 #include "ops/cli/postfix/postfix_tls.h"
 
 namespace holdfast::cli {
@@ -14,6 +16,22 @@ constexpr std::string_view kListeners = "SMTP listeners.";
 constexpr std::string_view kOut = "Outbound connections.";
 constexpr std::string_view kOneCertificate =
     "a node has one key and one certificate file, so only the first of each is used";
+
+// A setting, and the message and field of the node file that take its value.
+constexpr std::array<std::string_view, 3> kNodeFields[] = {
+    {"smtpd_timeout", "sessions", "command_timeout"},
+    {"smtpd_timeout", "sessions", "data_timeout"},
+    {"smtpd_starttls_timeout", "sessions", "tls_handshake_timeout"},
+    {"smtpd_hard_error_limit", "sessions", "errors_max"},
+    {"hopcount_limit", "sessions", "hops_max"},
+    {"smtp_connect_timeout", "attempts", "connect_timeout"},
+    {"smtp_helo_timeout", "attempts", "greeting_timeout"},
+    {"smtp_rcpt_timeout", "attempts", "command_timeout"},
+    {"smtp_data_init_timeout", "attempts", "data_timeout"},
+    {"smtp_data_xfer_timeout", "attempts", "block_timeout"},
+    {"smtp_data_done_timeout", "attempts", "final_dot_timeout"},
+    {"smtp_starttls_timeout", "attempts", "tls_handshake_timeout"},
+    {"smtp_connection_cache_time_limit", "attempts", "idle_connection_timeout"}};
 
 std::string ListenAddressText(const std::string& ip, const std::string& port) {
   return ip.find(':') == std::string::npos ? format("{}:{}", ip, port)
@@ -39,6 +57,7 @@ class NodeWriter {
     for (const PostfixServer& server : servers) WriteListeners(server);
     WriteSources();
     WriteSessions();
+    WriteTimeoutsAndCounts();
   }
 
  private:
@@ -198,6 +217,28 @@ class NodeWriter {
                                                : ipv4 ? "IPV4_ONLY"
                                                       : "IPV6_ONLY"),
                      settings_.At("inet_protocols"));
+    }
+  }
+
+  void WriteTimeoutsAndCounts() {
+    for (const auto& [name, message, field] : kNodeFields) {
+      if (!settings_.IsGiven(name)) continue;
+      const bool is_time = field.ends_with("timeout");
+      const std::string text = settings_.Value(name);
+      const std::optional<int64_t> value =
+          is_time ? PostfixSeconds(text, 's') : PostfixNumber(text);
+      if (!value) {
+        context_.notes.NotPossible(
+            settings_.At(name),
+            format("not valid: set `{}` in `{}` of the node file", field, message));
+        continue;
+      }
+      context_.Take(name);
+      node_.AddField(
+          message == "sessions" ? kListeners : kOut, message,
+          format("{}: {}", field,
+                 is_time ? PostfixQuoted(PostfixTimeText(*value)) : std::to_string(*value)),
+          settings_.At(name));
     }
   }
 

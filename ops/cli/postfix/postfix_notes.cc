@@ -26,6 +26,12 @@ void PostfixNotes::Add(PostfixVerdict verdict, const PostfixEntry& entry, std::s
   findings_.push_back({verdict, entry.file, entry.line, entry.name, std::string(text)});
 }
 
+void PostfixNotes::Differs(const PostfixEntry& entry, std::string_view text) {
+  if (entry.line > 0) return NotPossible(entry, text);
+  std::string sentence = format("{}: {}", entry.name, text);
+  if (seen_.insert(sentence).second) general_.push_back(std::move(sentence));
+}
+
 bool PostfixNotes::Has(const PostfixEntry& entry) const {
   return seen_.contains(KeyOf(entry.file, entry.line, entry.name));
 }

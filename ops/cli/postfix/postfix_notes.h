@@ -34,6 +34,10 @@ class PostfixNotes {
     Add(PostfixVerdict::kNotPossible, entry, missing);
   }
   void Add(PostfixVerdict verdict, const PostfixEntry& entry, std::string_view text);
+  // Not possible if the setting is given. A default needs no decision, so it is a general
+  // difference.
+  void Differs(const PostfixEntry& entry, std::string_view text);
+  const std::vector<std::string>& general() const { return general_; }
 
   // `parts` are entries of the setting's tables. If one of them is not possible, the setting does
   // not count as converted.
@@ -49,6 +53,7 @@ class PostfixNotes {
 
  private:
   std::vector<PostfixFinding> findings_;
+  std::vector<std::string> general_;
   std::set<std::string> seen_;
   std::set<std::string> lost_;
   std::multimap<std::string, PostfixEntry> settings_of_parts_;

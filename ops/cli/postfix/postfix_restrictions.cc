@@ -8,6 +8,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "ops/cli/postfix/postfix_access_table.h"
+#include "ops/cli/postfix/postfix_mynetworks.h"
 
 namespace holdfast::cli {
 namespace {
@@ -34,7 +35,6 @@ constexpr std::pair<std::string_view, RuleKind> kEvaluated[] = {
     {"reject", RuleKind::kReject},
     {"defer", RuleKind::kReject},
     {"defer_if_permit", RuleKind::kReject},
-    {"defer_if_reject", RuleKind::kSkip},
     {"permit_mynetworks", RuleKind::kPermitMynetworks},
     {"permit_sasl_authenticated", RuleKind::kPermitAuthenticated},
     {"permit_auth_destination", RuleKind::kPermitRelayDomain},
@@ -95,8 +95,7 @@ bool IsFilter(std::string_view word) {
          StartsWithAny(
              word, {"reject_unknown_", "reject_non_fqdn_", "reject_invalid_", "reject_unverified_",
                     "reject_unlisted_sender", "reject_multi_recipient_bounce",
-                    "reject_sender_login_", "reject_known_sender_", "reject_unauthenticated_",
-                    "permit_tls_", "permit_mx_backup", "permit_inet_interfaces", "permit_naked_"});
+                    "reject_sender_login_", "reject_known_sender_", "reject_unauthenticated_"});
 }
 
 PostfixRule RuleOf(RuleKind kind) {
@@ -204,20 +203,32 @@ class RuleCompiler {
     const std::string word = LowerAscii(name);
     for (const auto& [known, kind] : kEvaluated) {
       if (word != known) continue;
-      if (kind == RuleKind::kReject) return RejectionOf(word);
-      if (kind == RuleKind::kRejectPlaintext && !context_.settings.IsOn("smtpd_tls_wrappermode")) {
-        return Missing(format("{} (assumed to refuse all mail without SMTP AUTH)", name), kind);
+      PostfixRule rule = Evaluated(name, kind);
+      if (word.starts_with("defer")) {
+        rule.defers = true;
+      } else if (kind == RuleKind::kReject) {
+        rule.defers = context_.Defers("reject_code");
+      } else if (kind == RuleKind::kRejectOtherDomain) {
+        rule.defers = context_.Defers("relay_domains_reject_code");
+      } else if (kind == RuleKind::kRejectPlaintext) {
+        rule.defers = context_.Defers("plaintext_reject_code");
       }
-      const bool needs_recipient =
-          kind == RuleKind::kPermitRelayDomain || kind == RuleKind::kRejectOtherDomain;
-      if (needs_recipient && stage_.time == RestrictionStage::kAfterRcpt) {
-        // Postfix evaluates it only for a message with one recipient.
-        return Missing(name, kind == RuleKind::kRejectOtherDomain ? kind : RuleKind::kSkip);
-      }
-      const bool has_recipient =
-          stage_.time == RestrictionStage::kAtRcpt || context_.settings.IsOn("smtpd_delay_reject");
-      return RuleOf(needs_recipient && !has_recipient ? RuleKind::kSkip : kind);
+      return rule;
     }
+    if (word == "permit_mx_backup") {
+      Refuses(
+          "permit_mx_backup is not supported: a domain that only its MX records permitted is "
+          "refused until you add it with `holdfast hosted add`");
+      return Evaluated(name, RuleKind::kPermitRelayDomain);
+    }
+    if (StartsWithAny(word, {"permit_tls_", "permit_inet_interfaces", "permit_naked_"})) {
+      Refuses(
+          format("{} is not supported: a client that only it permitted is refused until you "
+                 "trust its network or add a user",
+                 name));
+      return {};
+    }
+    if (word == "defer_if_reject") return DeferIfReject();
     for (const NameRestriction& known : kNameRestrictions) {
       if (word == known.word) return Requirement(known);
     }
@@ -248,6 +259,31 @@ class RuleCompiler {
     return Missing(format("{} (unknown, so it refuses all mail)", text), RuleKind::kError);
   }
 
+  PostfixRule Evaluated(const std::string& name, RuleKind kind) {
+    if (kind == RuleKind::kRejectPlaintext && !context_.settings.IsOn("smtpd_tls_wrappermode")) {
+      return Missing(format("{} (assumed to refuse all mail without SMTP AUTH)", name), kind);
+    }
+    const bool needs_recipient =
+        kind == RuleKind::kPermitRelayDomain || kind == RuleKind::kRejectOtherDomain;
+    if (needs_recipient && stage_.time == RestrictionStage::kAfterRcpt) {
+      // Postfix evaluates it only for a message with one recipient.
+      return Missing(name, kind == RuleKind::kRejectOtherDomain ? kind : RuleKind::kSkip);
+    }
+    const bool has_recipient =
+        stage_.time == RestrictionStage::kAtRcpt || context_.settings.IsOn("smtpd_delay_reject");
+    return RuleOf(needs_recipient && !has_recipient ? RuleKind::kSkip : kind);
+  }
+
+  PostfixRule DeferIfReject() const {
+    Refuses("defer_if_reject is not supported: the refusals after it are permanent");
+    return {};
+  }
+
+  // For a restriction without which less mail is accepted, and not more.
+  void Refuses(std::string_view text) const {
+    context_.notes.NotPossible(context_.settings.At(setting_), text);
+  }
+
   PostfixRule Blocklists(std::string_view zones) {
     PostfixRule list = RuleOf(RuleKind::kList);
     for (const std::string& zone : SplitPostfixList(zones)) {
@@ -262,10 +298,11 @@ class RuleCompiler {
   PostfixRule Action(const std::string& text) {
     const std::string word = PostfixActionWord(text);
     if (word == "ok" || PostfixNumber(text)) return RuleOf(RuleKind::kPermit);
-    if (word == "dunno" || word == "defer_if_reject") return RuleOf(RuleKind::kSkip);
+    if (word == "dunno") return RuleOf(RuleKind::kSkip);
+    if (word == "defer_if_reject") return DeferIfReject();
     if (word == "reject" || word == "defer" || word == "defer_if_permit" || PostfixNumber(word)) {
       PostfixRule rule = RejectionOf(text);
-      if (word == "reject") rule.defers = IsTemporary("access_map_reject_code");
+      if (word == "reject") rule.defers = context_.Defers("access_map_reject_code");
       return rule;
     }
     const bool diverts = word == "discard" || word == "hold" || word == "redirect";
@@ -289,16 +326,11 @@ class RuleCompiler {
            (field == "senders" ? RestrictionStage::kAtMail : RestrictionStage::kAtRcpt);
   }
 
-  bool IsTemporary(std::string_view code_setting) const {
-    context_.Take(code_setting);
-    return context_.settings.Value(code_setting).starts_with('4');
-  }
-
   PostfixRule Requirement(const NameRestriction& known) const {
     PostfixRule rule = RuleOf(Sees(known.field) ? RuleKind::kRequirement : RuleKind::kSkip);
     rule.text = known.requirement;
     rule.checks_name = Sees(known.field);
-    rule.defers = IsTemporary(known.code_setting);
+    rule.defers = context_.Defers(known.code_setting);
     return rule;
   }
 
@@ -411,56 +443,6 @@ class RuleCompiler {
   int budget_ = 500;  // Classes can refer to themselves.
 };
 
-// What mynetworks_style gives, as far as it is known without the machine.
-std::vector<PostfixEntry> DefaultMynetworks(const PostfixContext& context) {
-  const PostfixEntry at = context.settings.At("mynetworks_style");
-  const bool is_host = context.settings.Lists("mynetworks_style", "host");
-  bool is_complete = is_host;
-  std::vector<PostfixEntry> networks;
-  for (std::string address : PostfixInterfaces(context)) {
-    if (IsWildcardText(address)) {
-      is_complete = false;
-      address = IsIpv4Text(address) ? "127.0.0.1" : "::1";
-    }
-    if (!is_host && address == "127.0.0.1") address = "127.0.0.0/8";
-    networks.push_back({address, "", at.file, at.line});
-  }
-  context.Take("mynetworks_style");
-  if (!is_complete) {
-    context.notes.NotPossible(
-        at,
-        "mynetworks depends on the machine's interfaces, and only their known addresses are "
-        "trusted: add what `postconf mynetworks` prints there to trusted_networks");
-  }
-  return networks;
-}
-
-// The entries that match client addresses, up to an exception that is not understood.
-std::vector<PostfixEntry> GivenMynetworks(const PostfixContext& context) {
-  const PostfixEntry at = context.settings.At("mynetworks");
-  std::vector<PostfixEntry> networks;
-  for (const PostfixEntry& entry : context.Patterns("mynetworks").entries) {
-    const bool is_exception = entry.name.starts_with('!');
-    if (entry.is_literal && !node::ParseIpAddress(entry.name)) {
-      context.notes.NotPossible(
-          at, format("`{}` is not trusted: an indexed table matches single addresses only",
-                     entry.name));
-    } else if (ReadPostfixNetwork(entry.name.substr(is_exception ? 1 : 0))) {
-      networks.push_back(entry);
-    } else if (is_exception) {
-      context.notes.NotPossible(
-          at, format("the exception `{}` is not a network, so nothing after it is trusted",
-                     entry.name));
-      break;
-    } else {
-      context.notes.NotPossible(
-          at,
-          format("`{}` is not a network such as 192.0.2.0/24, so it is not trusted", entry.name));
-    }
-  }
-  return networks;
-}
-
 }  // namespace
 
 std::vector<node::Network> PostfixClientsOfKey(const PostfixEntry& entry) {
@@ -486,11 +468,13 @@ std::vector<node::Network> PostfixClientsOfKey(const PostfixEntry& entry) {
 }
 
 PostfixRestrictions::PostfixRestrictions(const PostfixContext& common, const PostfixServer& server)
-    : implicit_tls_(server.implicit_tls) {
+    : implicit_tls_(server.implicit_tls),
+      relay_list_first_(server.settings.IsOn("smtpd_relay_before_recipient_restrictions")) {
   const PostfixSettings& settings = server.settings;
   const PostfixContext context = common.With(settings);
   ReadMynetworks(context);
   context.Take("smtpd_delay_reject");
+  context.Take("smtpd_relay_before_recipient_restrictions");
   RuleCompiler compiler(context, &networks_);
   for (const RestrictionStage& stage : kStages) {
     const bool before_auth =
@@ -511,8 +495,7 @@ void PostfixRestrictions::ReadMynetworks(const PostfixContext& context) {
   const PostfixSettings& settings = context.settings;
   const bool is_given = settings.IsGiven("mynetworks");
   const PostfixEntry at = settings.At(is_given ? "mynetworks" : "mynetworks_style");
-  for (const PostfixEntry& entry :
-       WithoutExceptions(is_given ? GivenMynetworks(context) : DefaultMynetworks(context))) {
+  for (const PostfixEntry& entry : WithoutExceptions(ReadPostfixMynetworks(context))) {
     const std::optional<node::Network> network = ReadPostfixNetwork(entry.name);
     if (!network) {
       context.notes.NotPossible(at, format("{} is not trusted", entry.name));
@@ -609,6 +592,22 @@ const PostfixEntry* PostfixRestrictions::Refusal(const PostfixRequest& request) 
   return nullptr;
 }
 
+bool PostfixRestrictions::Defers(const PostfixRequest& request) const {
+  constexpr size_t kRelayList = 3;
+  static_assert(kStages[kRelayList].name == "smtpd_relay_restrictions");
+  std::vector<const PostfixRule*> order;
+  order.reserve(lists_.size());
+  for (const List& list : lists_) order.push_back(&list.rule);
+  if (!relay_list_first_) std::swap(order[kRelayList], order[kRelayList + 1]);
+  for (const PostfixRule* const rule : order) {
+    std::vector<const PostfixRule*> reached;
+    const RuleKind result = Evaluate(*rule, request, false, &reached);
+    if (result == RuleKind::kError) return true;
+    if (result == RuleKind::kReject) return reached.back()->defers;
+  }
+  return false;
+}
+
 std::vector<PostfixEntry> PostfixRestrictions::Blocklists(const PostfixRequest& request) const {
   std::vector<PostfixEntry> blocklists;
   std::vector<const PostfixRule*> reached;
@@ -677,8 +676,6 @@ void TellUnusedPostfixRestrictions(const PostfixContext& context) {
   tell("mynetworks", kUnused);
   tell("mynetworks_style", "mynetworks overrides it");
   tell("smtpd_restriction_classes", "restriction classes are expanded where they are used");
-  tell("smtpd_etrn_restrictions",
-       "ETRN works for hosted domains only, and only makes the node try their primary");
 }
 
 }  // namespace holdfast::cli

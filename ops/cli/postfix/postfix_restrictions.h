@@ -99,6 +99,8 @@ class PostfixRestrictions {
 
   // The setting that refuses the request. Null: Postfix accepts it.
   const PostfixEntry* Refusal(const PostfixRequest& request) const;
+  // Whether Postfix refuses the request with a temporary error.
+  bool Defers(const PostfixRequest& request) const;
   // The blocklists that can refuse the request, each as in PostfixRule.
   std::vector<PostfixEntry> Blocklists(const PostfixRequest& request) const;
   PostfixOutcome Outcome(const PostfixRequest& request) const;
@@ -118,6 +120,7 @@ class PostfixRestrictions {
                              std::vector<const PostfixRule*>* reached) const;
 
   bool implicit_tls_;
+  bool relay_list_first_;  // It is evaluated before smtpd_recipient_restrictions.
   PostfixNetworkIndex mynetworks_;
   std::vector<PostfixNamedNetwork> networks_;
   std::vector<List> lists_;

@@ -92,9 +92,9 @@ LocalClients ReadLocalClients(const PostfixContext& context,
     }
     return {};
   }
-  context.notes.NotPossible(settings.At(kRewriteClients),
-                            "a name without a domain in a header field gets myorigin for all your "
-                            "own clients, not only for these");
+  context.notes.Differs(settings.At(kRewriteClients),
+                        "a name without a domain in a header field gets myorigin for all your "
+                        "own clients, not only for these");
   local.lists = {PostfixKeyLines("clients", networks)};
   if (has_users && users_are_local) local.lists.push_back(PostfixRuleLine("users", "*"));
   return local;
@@ -165,7 +165,7 @@ void WritePostfixRewrites(const PostfixContext& context, const std::vector<Postf
   }
   AddRewriteRules(context, different, &PostfixRewrite::remote, "", rules);
   if (local.adds_loopback && !different.empty()) {
-    context.notes.NotPossible(
+    context.notes.Differs(
         context.settings.At(kRewriteClients),
         "the header fields of SMTP clients on loopback are rewritten like those from `sendmail`");
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/shell_word.h"
 #include "base/text.h"
 #include "ops/cli/postfix/postfix_names.h"
 
@@ -97,8 +98,59 @@ void PostfixRoutes::TellAuthorities(const PostfixSettings& settings) const {
   }
 }
 
+std::string PostfixRoutes::CertificateField(const PostfixSettings& settings, const PostfixHop& hop,
+                                            bool is_incoming, PostfixTls* tls) {
+  for (const auto& [first, second] : {std::pair("smtp_tls_chain_files", "smtp_tls_chain_files"),
+                                      {"smtp_tls_cert_file", "smtp_tls_key_file"},
+                                      {"smtp_tls_eccert_file", "smtp_tls_eckey_file"}}) {
+    std::vector<std::string> files = SplitPostfixList(settings.Value(first));
+    if (files.empty() || files.front() == "none") continue;
+    if (tls->policy == "TLS_NONE") return "";
+    const bool is_relayhost =
+        !hop.host.empty() && hop.text == ReadPostfixHop(settings.Value("relayhost")).text;
+    const bool is_optional = tls->policy == "TLS_MAY";
+    // With a certificate, a relay domain could not be hosted.
+    if (tls->needs_dane || (!is_relayhost && (is_optional || is_incoming))) {
+      context_.notes.NotPossible(settings.At(first),
+                                 "some routes present no certificate: if their servers demand one, "
+                                 "add `tls` and `client_certificate` to them");
+      return "";
+    }
+    context_.With(settings).Take(first);
+    context_.With(settings).Take(second);
+    if (is_optional) {
+      tls->policy = "TLS_ENCRYPT";
+      context_.notes.NotPossible(settings.At(first),
+                                 format("a client certificate requires TLS: {} must now offer it, "
+                                        "or mail waits",
+                                        hop.host));
+    }
+    for (const std::string& key : SplitPostfixList(settings.Value(second))) {
+      if (std::ranges::count(files, key) == 0) files.push_back(key);
+    }
+    std::string words;
+    for (const std::string& file : files) words += " " + ShellWord(file);
+    const size_t known = certificates_.size();
+    const std::string name =
+        known == 0 ? "client-certificate" : format("client-certificate-{}", known + 1);
+    return format(" client_certificate: {}",
+                  PostfixQuoted(certificates_.try_emplace(words, name).first->second));
+  }
+  return "";
+}
+
+std::vector<std::string> PostfixRoutes::CertificateCommands() const {
+  std::vector<std::string> commands;
+  commands.reserve(certificates_.size());
+  for (const auto& [files, name] : certificates_) {
+    commands.push_back(format("cat{} | holdfast secret set {}", files, name));
+  }
+  return commands;
+}
+
 std::string PostfixRoutes::Fields(const std::string& pattern, const std::string& sender,
-                                  const PostfixDelivery& delivery, const PostfixEntry& from) {
+                                  const PostfixDelivery& delivery, const PostfixEntry& from,
+                                  bool is_incoming) {
   const PostfixService* const service = context_.transports.Find(delivery.transport);
   const PostfixSettings settings =
       service == nullptr ? context_.settings : context_.settings.With(service->overrides);
@@ -111,7 +163,8 @@ std::string PostfixRoutes::Fields(const std::string& pattern, const std::string&
   }
   const bool is_lmtp = context_.transports.CommandOf(delivery.transport) == "lmtp";
   const auto fields_of = [&](const PostfixHop& hop, const PostfixEntry& at) {
-    return is_lmtp ? LmtpFields(settings, hop, at) : SmtpFields(settings, pattern, sender, hop, at);
+    return is_lmtp ? LmtpFields(settings, hop, at)
+                   : SmtpFields(settings, pattern, sender, hop, at, is_incoming);
   };
   std::string fields = fields_of(delivery.hop, from);
   std::vector<std::string> others = delivery.hop.others;
@@ -160,7 +213,7 @@ std::string PostfixRoutes::LmtpFields(const PostfixSettings& settings, PostfixHo
 
 std::string PostfixRoutes::SmtpFields(const PostfixSettings& settings, const std::string& pattern,
                                       const std::string& sender, PostfixHop hop,
-                                      const PostfixEntry& from) {
+                                      const PostfixEntry& from, bool is_incoming) {
   PostfixNotes& notes = context_.notes;
   const std::string port =
       hop.port.empty() ? PostfixPort(settings.Value("smtp_tcp_port")) : hop.port;
@@ -184,7 +237,7 @@ std::string PostfixRoutes::SmtpFields(const PostfixSettings& settings, const std
                                    "looked up: if it has any, replace [{0}] with its mail server",
                                    hop.host));
   }
-  const PostfixTls tls = ReadPostfixTls(level.value, hop, settings);
+  PostfixTls tls = ReadPostfixTls(level.value, hop, settings);
   if (!tls.unmet.empty()) {
     notes.NotPossible(level, format("a route cannot {}, so this mail is held: replace held.invalid "
                                     "with the mail server's [name], and add tls: TLS_VERIFY",
@@ -202,7 +255,11 @@ std::string PostfixRoutes::SmtpFields(const PostfixSettings& settings, const std
   const std::string next_hop = hop.is_host ? format("[{}]", hop.host) : hop.host;
   std::string fields = format("next_hop: {}", PostfixQuoted(hop.host.empty() ? "mx" : next_hop));
   if (port != PostfixPort(context_.settings.Value("smtp_tcp_port"))) fields += " port: " + port;
-  if (login == nullptr) fields += TlsField(tls, level);
+  if (login != nullptr) tls.policy = "TLS_VERIFY";
+  const std::string certificate = CertificateField(settings, hop, is_incoming, &tls);
+  if (login == nullptr)
+    fields += certificate.empty() ? TlsField(tls, level) : " tls: " + tls.policy;
+  fields += certificate;
   if (settings.IsOn("smtp_tls_wrappermode") && port != "465") fields += " implicit_tls: true";
   const std::string ehlo = settings.Value("smtp_helo_name");
   if (!ehlo.empty() && ehlo != context_.settings.Value("myhostname")) {

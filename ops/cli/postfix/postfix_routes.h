@@ -27,7 +27,9 @@ class PostfixRoutes {
   // All but `destination` and `sender`, with lines for a login and a fallback. kPostfixHeld if no
   // route is as strict as Postfix was. Notes every difference; `from` names the next hop.
   std::string Fields(const std::string& pattern, const std::string& sender,
-                     const PostfixDelivery& delivery, const PostfixEntry& from);
+                     const PostfixDelivery& delivery, const PostfixEntry& from, bool is_incoming);
+  // The commands that store the client certificates of these routes as secrets.
+  std::vector<std::string> CertificateCommands() const;
   // The entries of smtp_tls_policy_maps that can apply to a recipient's domain.
   std::vector<PostfixEntry> TlsDomains() const;
   const PostfixLogins& logins() const { return logins_; }
@@ -38,7 +40,11 @@ class PostfixRoutes {
   std::string LmtpFields(const PostfixSettings& settings, PostfixHop hop,
                          const PostfixEntry& from) const;
   std::string SmtpFields(const PostfixSettings& settings, const std::string& pattern,
-                         const std::string& sender, PostfixHop hop, const PostfixEntry& from);
+                         const std::string& sender, PostfixHop hop, const PostfixEntry& from,
+                         bool is_incoming);
+  // Empty if the route gets no client certificate. Otherwise `tls` is raised to what that requires.
+  std::string CertificateField(const PostfixSettings& settings, const PostfixHop& hop,
+                               bool is_incoming, PostfixTls* tls);
   // With the level and its attributes as the value.
   PostfixEntry TlsLevel(const PostfixSettings& settings, const std::string& pattern,
                         const PostfixHop& hop);
@@ -51,6 +57,7 @@ class PostfixRoutes {
   std::map<std::string, PostfixLookup> tls_tables_;  // By the value of smtp_tls_policy_maps.
   std::set<const PostfixEntry*> tls_used_;
   std::set<std::string> transports_used_;
+  std::map<std::string, std::string> certificates_;  // Names of secrets, by their files.
 };
 
 }  // namespace holdfast::cli

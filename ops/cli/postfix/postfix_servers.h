@@ -20,6 +20,7 @@ struct PostfixServer {
   bool implicit_tls = false;
   // Decided by WritePostfixAccess().
   bool accepts_untrusted = false;  // For the relay domains.
+  bool defers_relaying = false;    // For other domains, to some untrusted clients.
   bool accepts_users = false;      // After SMTP AUTH, for any domain.
   bool requires_auth = false;      // It refuses every client that has not authenticated.
   bool admits_by_sender = false;   // Only a table of senders let some untrusted clients in.

@@ -39,6 +39,7 @@ constexpr std::pair<std::string_view, std::string_view> kDefaults[] = {
      "debug_peer_list,fast_flush_domains,mynetworks,permit_mx_backup_networks,"
      "qmqpd_authorized_clients,relay_domains,smtpd_access_maps"},
     {"propagate_unmatched_extensions", "canonical, virtual"},
+    {"plaintext_reject_code", "450"},
     {"queue_directory", "/var/spool/postfix"},
     {"relay_domains", "${{$compatibility_level} <level {2} ? {$mydestination} : {}}"},
     {"relay_transport", "relay"},
@@ -47,6 +48,9 @@ constexpr std::pair<std::string_view, std::string_view> kDefaults[] = {
     {"smtp_tls_secure_cert_match", "nexthop, dot-nexthop"},
     {"smtp_tls_verify_cert_match", "hostname"},
     {"smtpd_delay_reject", "yes"},
+    {"smtpd_reject_unlisted_recipient", "yes"},
+    {"smtpd_relay_before_recipient_restrictions",
+     "${{$compatibility_level} <level {3.6} ? {no} : {yes}}"},
     {"smtpd_relay_restrictions",
      "${{$compatibility_level} <level {1} ? {} : {permit_mynetworks, permit_sasl_authenticated, "
      "defer_unauth_destination}}"},
@@ -55,6 +59,7 @@ constexpr std::pair<std::string_view, std::string_view> kDefaults[] = {
     {"unknown_address_reject_code", "450"},
     {"unknown_client_reject_code", "450"},
     {"unknown_hostname_reject_code", "450"},
+    {"unverified_recipient_reject_code", "450"},
     {"virtual_alias_domains", "$virtual_alias_maps"},
     {"virtual_mailbox_domains", "$virtual_mailbox_maps"},
     {"virtual_transport", "virtual"},

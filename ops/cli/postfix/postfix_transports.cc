@@ -34,9 +34,16 @@ bool IsSingleAddress(std::string_view pattern) {
   return pattern.find('@') != std::string_view::npos;
 }
 
-// "[host]:25". Empty if the fields have more than a next hop and a port.
-std::string HostOfFields(std::string_view fields, std::string_view domain, std::string_view port) {
+// "[host]:25". Empty if the fields have more than a next hop, a port and a TLS level.
+std::string HostOfFields(std::string_view fields, std::string_view domain, std::string_view port,
+                         std::string* tls) {
   constexpr std::string_view kPortField = " port: ";
+  constexpr std::string_view kTlsField = " tls: ";
+  if (const size_t at = fields.find(kTlsField); at != std::string_view::npos) {
+    *tls = fields.substr(at + kTlsField.size());
+    if (tls->find(' ') != std::string::npos) return "";
+    fields = fields.substr(0, at);
+  }
   fields.remove_prefix(fields.find('"') + 1);
   const std::string_view host = fields.substr(0, fields.find('"'));
   fields.remove_prefix(host.size() + 1);
@@ -216,7 +223,8 @@ PostfixRouting::Route PostfixRouting::RouteFor(const std::string& pattern,
     }
   }
   if (resolved.delivery.kind != Kind::kSend) return {std::move(resolved), ""};
-  std::string fields = routes_.Fields(pattern, sender, resolved.delivery, resolved.from);
+  std::string fields = routes_.Fields(pattern, sender, resolved.delivery, resolved.from,
+                                      /*is_incoming=*/of != nullptr);
   return {std::move(resolved), std::move(fields)};
 }
 
@@ -250,22 +258,36 @@ const PostfixRouting::Routes& PostfixRouting::RoutesFor(const std::string& patte
   return routes;
 }
 
-std::string PostfixRouting::PrimaryFor(const std::string& domain) {
-  const Routes& routes = RoutesFor(domain);
+const PostfixRouting::Routes& PostfixRouting::RoutesInEffect(const std::string& pattern) {
+  return RoutesFor(patterns_.contains(pattern) ? pattern : WiderPattern(pattern));
+}
+
+bool PostfixRouting::CanVerify(const std::string& pattern) {
+  const Routes& routes = RoutesInEffect(pattern);
   const Route& route = routes.at("");
-  if (routes.size() > 1 || route.resolved.delivery.kind != Kind::kSend) return "";
-  if (route.fields == kPostfixHeld || route.held_by != nullptr) return "";
+  return routes.size() == 1 && route.resolved.delivery.kind == Kind::kSend &&
+         route.fields != kPostfixHeld && route.held_by == nullptr &&
+         route.fields.find(" login {") == std::string::npos;
+}
+
+PostfixRouting::Primary PostfixRouting::PrimaryFor(const std::string& pattern) {
+  if (!CanVerify(pattern)) return {};
+  const Route& route = RoutesInEffect(pattern).at("");
   const std::string port = PostfixPort(context_.settings.Value("smtp_tcp_port"));
   const std::string_view fields = route.fields;
   const size_t fallback = fields.find(kPostfixFallback);
-  std::string hosts = HostOfFields(fields.substr(0, fallback), domain, port);
+  std::string tls;
+  std::string hosts = HostOfFields(fields.substr(0, fallback), pattern, port, &tls);
   if (fallback != std::string_view::npos) {
-    hosts +=
-        "," + HostOfFields(fields.substr(fallback, fields.rfind(" }") - fallback), domain, port);
+    std::string second_tls;
+    hosts += "," + HostOfFields(fields.substr(fallback, fields.rfind(" }") - fallback), pattern,
+                                port, &second_tls);
+    if (second_tls != tls) return {};
   }
-  if (hosts.empty() || hosts.starts_with(',') || hosts.ends_with(',')) return "";
+  if (hosts.empty() || hosts.starts_with(',') || hosts.ends_with(',')) return {};
+  if (pattern.starts_with('.') && fields.starts_with("next_hop: \"mx\"")) return {};
   const absl::StatusOr<node::PrimaryAddress> primary = node::PrimaryAddress::Parse(hosts);
-  return primary.ok() ? primary->ToString() : "";
+  return primary.ok() ? Primary{primary->ToString(), tls} : Primary();
 }
 
 std::string PostfixRouting::WiderPattern(std::string_view pattern) const {
@@ -355,8 +377,8 @@ void PostfixRouting::Write() {
       sent.push_back({pattern, general.delivery.transport,
                       is_shared ? PostfixHop() : general.delivery.hop, general.from});
     }
-    if (wider != nullptr && (wider == &routes || *wider == routes)) continue;
-    if (without_route_.contains(pattern)) continue;
+    const bool is_same = wider != nullptr && (wider == &routes || *wider == routes);
+    if ((is_same && !with_route_.contains(pattern)) || without_route_.contains(pattern)) continue;
     for (const auto& [sender, route] : routes) {
       WriteRoute(pattern, sender, route, !with_other_mail.contains(pattern));
     }

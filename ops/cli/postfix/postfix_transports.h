@@ -35,14 +35,24 @@ class PostfixRouting {
   // The addresses and domain patterns that the configuration names, "*" included.
   const std::map<std::string, PostfixEntry, std::less<>>& patterns() const { return patterns_; }
 
-  // The next hop of a domain as the primary of a hosted domain. Empty if its route has more than
-  // hosts and ports, such as a login, or depends on the sender.
-  std::string PrimaryFor(const std::string& domain);
+  struct Primary {
+    std::string hosts;
+    std::string tls;  // For the profile. Empty: the general level.
+    bool operator==(const Primary&) const = default;
+  };
+  // The next hop of a pattern as the primary of a hosted domain. No hosts if its route has more
+  // than a primary can have, such as a login, or depends on the sender.
+  Primary PrimaryFor(const std::string& pattern);
+  // Whether a node can verify recipients on the pattern's route.
+  bool CanVerify(const std::string& pattern);
+  // Writes the route of a pattern in patterns() even if the next wider one is the same.
+  void KeepRoute(const std::string& pattern) { with_route_.insert(pattern); }
   // A hosted domain must not have a route.
   void OmitRoute(const std::string& domain) { without_route_.insert(domain); }
 
   // Once.
   void Write();
+  std::vector<std::string> CertificateCommands() const { return routes_.CertificateCommands(); }
   std::vector<PostfixSecret> Secrets() const { return routes_.logins().Secrets(); }
 
  private:
@@ -71,6 +81,7 @@ class PostfixRouting {
   Resolved Resolve(const std::string& pattern, const std::string& sender) const;
   Route RouteFor(const std::string& pattern, const std::string& sender);
   const Routes& RoutesFor(const std::string& pattern);
+  const Routes& RoutesInEffect(const std::string& pattern);
   std::string WiderPattern(std::string_view pattern) const;
   // `returns_at_once`: no mail below the pattern is sent, so it can have an expiry of its own.
   void WriteRoute(const std::string& pattern, const std::string& sender, const Route& route,
@@ -86,6 +97,7 @@ class PostfixRouting {
   std::map<std::string, PostfixEntry, std::less<>> patterns_;
   std::set<std::string, std::less<>> tls_patterns_;
   std::set<std::string> without_route_;
+  std::set<std::string> with_route_;
   std::set<std::string> with_addresses_;         // The domains of the addresses in patterns_.
   std::map<std::string, PostfixEntry> senders_;  // "a@x", "@x", "<>".
   std::map<std::string, Routes> held_;           // By pattern.

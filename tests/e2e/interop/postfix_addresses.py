@@ -121,8 +121,9 @@ def compare(world: postfix_world.World, node: harness.Node, hop: scripted_smtp.H
         before = relay(OLD_PORT, draw.messages, hop, lambda count: wait_until(
             lambda: log().count(": removed") >= count, SECONDS, log, poll=0.01))
     policy = node.directory / "drawn.textproto"
-    lost = postfix_world.run_import(world, policy, "--postmaster", POSTMASTER)
-    report = "".join(f"NOT POSSIBLE {one['name']}: {one['text']}\n" for one in lost)
+    whole = postfix_world.run_import(world, policy, "--postmaster", POSTMASTER)
+    report = "".join(f"NOT POSSIBLE {one['name']}: {one['text']}\n" for one in postfix_world.not_possible(whole))
+    report += "".join(f"{one}\n" for one in whole["general_differences"] if one.startswith("local_header_rewrite"))
     inputs = f"{draw.main}\n{draw.tables}\n{report}{policy.read_text()}"
     expect("is held" not in report, inputs)
     node.cli("policy", "apply", str(policy))

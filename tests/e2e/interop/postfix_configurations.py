@@ -13,6 +13,15 @@ DOMAINS = ("corp.test", "sales.corp.test", "deep.sales.corp.test", "partner.test
            "mail.bank.test")
 BLOCKED = "is on a block list"  # In Postfix's reply, when the table of senders refuses.
 
+GHOST = "ghost"  # The only local part that the receiving hosts refuse.
+STRANGER = CLIENTS[-1]
+ALIAS_DOMAIN = "old.test"
+# Each is accepted, refused or rewritten by a gateway's tables.
+INCOMING = (*(f"{name}@corp.test" for name in ("user", "other", "sales", "team", "abuse", GHOST)),
+            *(f"{name}@{domain}" for name in ("user", "sales", GHOST)
+              for domain in ("sales.corp.test", "partner.test", ALIAS_DOMAIN)),
+            "user@deep.sales.corp.test", f"{GHOST}@deep.sales.corp.test", "user@far.test")
+
 # The receiving hosts: address, and certificate. Each listens on every one of HOP_PORTS.
 HOSTS = {"mx.good.test": ("198.51.100.1", "trusted"), "hop.good.test": ("198.51.100.2", "trusted"),
          "hop.self.test": ("198.51.100.3", "self-signed"), "hop.plain.test": ("198.51.100.4", ""),
@@ -54,6 +63,7 @@ class Configuration:
     transports: dict[str, dict[str, str]]
     tables: dict[str, str]
     offers: list[Offer]
+    hosted: bool = False  # It is imported with --hosted.
 
     def main_text(self, common: dict[str, str]) -> str:
         return "".join(f"{name} = {value}\n" for name, value in {**common, **self.main}.items())
@@ -139,6 +149,61 @@ class _Generator:
             "sender_dependent_default_transport_maps": (0.3, self.table("sender_ways", senders,
                                                                         [*self.ways(), "DUNNO"]))})
 
+    def aliases(self) -> dict[str, str]:
+        targets = ("user@corp.test", "other@corp.test", "user@partner.test", "user@sales.corp.test")
+        lines = {"abuse": "abuse@corp.test",
+                 "sales@corp.test": self.pick(targets),
+                 "team@corp.test": f"sales@corp.test, {self.pick((*targets, 'user@far.test'))}",
+                 "other@corp.test": "other@corp.test, user@partner.test",
+                 "sales@sales.corp.test": self.pick(targets),
+                 "sales@partner.test": self.pick((*targets, "user@far.test")),
+                 "@partner.test": self.pick(("user@partner.test", "user@corp.test", "@corp.test")),
+                 f"sales@{ALIAS_DOMAIN}": self.pick(targets),
+                 f"@{ALIAS_DOMAIN}": self.pick(("@corp.test", "user@corp.test"))}
+        self.tables["virtual"] = "".join(f"{key} {lines[key]}\n"
+                                         for key in self.random.sample(list(lines), self.random.randint(1, 6)))
+        return self.some({"virtual_alias_maps": (0.7, "texthash:$config_directory/virtual"),
+                          "virtual_alias_domains": (0.5, ALIAS_DOMAIN),
+                          "myorigin": (0.5, "corp.test"),
+                          "recipient_canonical_maps": (0.15, "inline:{team@corp.test=other@corp.test}")})
+
+    def gateway(self) -> dict[str, str]:
+        """Untrusted clients are seldom kept out, and most routes need no more than a host."""
+        def sent() -> str:
+            return f"relay:{self.pick(HOPS)}"
+        recipients = ("user@corp.test", "other@corp.test", "user@sales.corp.test", "user@partner.test",
+                      "@partner.test", "user")
+        self.tables["verified"] = f"{self.pick(('corp.test', 'partner.test'))} reject_unverified_recipient\n"
+        verification = self.pick(("reject_unverified_recipient", "reject_unverified_recipient",
+                                  "check_recipient_access texthash:$config_directory/verified"))
+        transports = self.table("transport", ("corp.test", ".corp.test", "sales.corp.test", "partner.test"),
+                                [sent(), sent(), sent(), sent(), "smtp:", "error:closed"], 4)
+        return {**self.access(0.08), **self.client("main", 0.15), **self.aliases(), **self.some({
+            "compatibility_level": (0.2, "2"),
+            "mynetworks": (1, "127.0.0.0/8 10.1.0.0/16"),
+            "relay_domains": (1, self.pick(("corp.test", "corp.test partner.test", "corp.test partner.test",
+                                            "!sales.corp.test corp.test partner.test", "corp.test sales.corp.test"))),
+            "relay_recipient_maps": (0.4, self.table("recipients", recipients, ["x"], 5)),
+            "smtpd_reject_unlisted_recipient": (0.1, "no"),
+            "parent_domain_matches_subdomains": (0.3, self.pick(("smtpd_access_maps", "relay_domains transport_maps"))),
+            "transport_maps": (0.7, transports),
+            "relayhost": (0.3, self.pick(HOPS)),
+            "smtpd_relay_restrictions": (0.6, f"permit_mynetworks, {self.pick(ENDS[:3])}"),
+            "smtpd_recipient_restrictions": (0.45, f"permit_mynetworks, {self.pick(ENDS[:3])}, {verification}"),
+            "unverified_recipient_reject_code": (0.5, "550"),
+            "unknown_relay_recipient_reject_code": (0.3, "450"),
+            "unknown_virtual_alias_reject_code": (0.3, "450"),
+            "relay_domains_reject_code": (0.15, "450"),
+            "smtpd_etrn_restrictions": (0.15, "permit_mynetworks, reject"),
+            "fast_flush_domains": (0.15, self.pick(("", "corp.test", "$relay_domains")))})}
+
+    def gateway_configuration(self) -> Configuration:
+        main = {**self.common(), **self.gateway(), **self.some({"recipient_delimiter": (0.5, "+")})}
+        offers = [Offer(2525, STRANGER, self.pick(SENDERS), recipient) for recipient in INCOMING]
+        offers += [Offer(2525, CLIENTS[0], SENDERS[0], recipient) for recipient in INCOMING if GHOST not in recipient]
+        return Configuration(main, {2525: {}}, {"smtp": {}, "relay": {}}, self.tables,
+                             [self.with_extensions(one) for one in offers], self.random.random() < 0.4)
+
     def offers(self, servers: dict[int, dict[str, str]], main: dict[str, str]) -> list[Offer]:
         """Every client to every domain on every port, with a random sender, and some of it after SMTP AUTH."""
         offers = []
@@ -155,14 +220,16 @@ class _Generator:
             return address.replace("@", "+tag@") if self.random.random() < 0.3 else address
         return dataclasses.replace(offer, sender=extended(offer.sender), recipient=extended(offer.recipient))
 
-    def configuration(self) -> Configuration:
+    def common(self) -> dict[str, str]:
         actions = ("OK", "OK", "REJECT", "DUNNO", "permit_mynetworks, reject", "450 later")
         networks = ("10.1.2.0/24", "10.0.0.0/8", "203.0.113.0/24", "!10.1.0.0/16", "0.0.0.0/0")
         self.table("clients.cidr", networks, actions)
         self.table("clients", ("10.1", "10.1.2.3", "10", "203.0.113", "127.0.0.1"), actions)
         self.table("senders", ("old.test", "news@shop.test"), ("OK", f"REJECT {BLOCKED}"), 2)
-        main = {"smtpd_restriction_classes": "inside", "inside": ", ".join((self.pick(PERMITS), self.pick(ENDS))),
-                **self.access(0.65), **self.routing(), **self.client("main", 0.6)}
+        return {"smtpd_restriction_classes": "inside", "inside": ", ".join((self.pick(PERMITS), self.pick(ENDS)))}
+
+    def configuration(self) -> Configuration:
+        main = {**self.common(), **self.access(0.65), **self.routing(), **self.client("main", 0.6)}
         servers: dict[int, dict[str, str]] = {2525: {}}
         if self.random.random() < 0.3:
             servers[2526] = self.access(0.4)
@@ -176,4 +243,5 @@ class _Generator:
 
 
 def generate(seed: int) -> Configuration:
-    return _Generator(seed).configuration()
+    """Even seeds give inbound gateways."""
+    return _Generator(seed).configuration() if seed % 2 else _Generator(seed).gateway_configuration()

@@ -2,8 +2,8 @@
 
 Postfix and a node with the imported files get the same clients, senders and recipients, and deliver to the same hosts.
 The node may accept or deliver more than Postfix only in the cases that docs/guides/from-postfix.md lists, and less only
-if the import printed a NOT POSSIBLE line about it. Everything runs in a network namespace of its own, so the ports are
-fixed.
+if the import printed a NOT POSSIBLE line about it. What Postfix defers, it must not refuse. Every other draw is an
+inbound gateway. Everything runs in a network namespace of its own, so the ports are fixed.
 
   ops/dev run tests/e2e/interop/postfix_differential.py [--count N] [--seed FIRST]
 """
@@ -23,7 +23,7 @@ import postfix
 import postfix_configurations as configurations
 from cases import Cases, expect, wait_until
 from postfix_configurations import Configuration, Offer
-from postfix_world import Arrival, World, imported_node, private_world
+from postfix_world import Arrival, Arrivals, World, imported_node, not_possible, private_world
 
 SECONDS = 60
 # Settings whose NOT POSSIBLE lines can explain that the node refuses what Postfix accepted.
@@ -32,20 +32,31 @@ ACCESS_SETTING = re.compile(r"mynetworks.*|smtpd_\w+_restrictions|smtpd_tls_secu
 NO_TRANSPORT = re.compile(r"^\d+ \d\.1\.1 (?!.*User unknown)")
 CLOSED_PORT = "trusted clients refused on the submission port"
 EXTENSION = "extensions accepted where there is a recipient list"
+# Postfix's probe is on its way, or the node is at its limit of probes.
+PROBING = re.compile("verification in progress|cannot be verified now")
+LOST_ALIAS = re.compile("does not apply to incoming mail|reaches only the targets|only the recipients that")
+ALIASED, VERIFIED, DEFERRED = "incoming mail delivered by an alias", "refused after a probe", "both defer"
 OTHER_LOGIN = "own login is used|no route names this host|MX host of the next hop|login needs a host"
 
 
 @dataclasses.dataclass(frozen=True)
 class Outcome:
     reply: str  # Empty: accepted.
-    arrival: Arrival | None
+    arrival: Arrivals
 
 
 def send(client: smtplib.SMTP, offer: Offer, subject: str) -> str:
-    for command in ("RSET", f"MAIL FROM:<{offer.sender}>", f"RCPT TO:<{offer.recipient}>"):
-        code, text = client.docmd(command)
-        if code != 250:
-            return f"{code} {text.decode()}"
+    def refusal() -> str:
+        for command in ("RSET", f"MAIL FROM:<{offer.sender}>", f"RCPT TO:<{offer.recipient}>"):
+            code, text = client.docmd(command)
+            if code != 250:
+                return f"{code} {text.decode()}"
+        return ""
+
+    def decided() -> list[str]:
+        return [] if PROBING.search(reply := refusal()) else [reply]
+    if reply := wait_until(decided, SECONDS, f"the verification of {offer}", poll=0.1)[0]:
+        return reply
     code, text = client.data(f"From: <{offer.sender or 'nobody@client.test'}>\r\nSubject: {subject}\r\n\r\nx\r\n")
     return "" if code == 250 else f"{code} {text.decode()}"
 
@@ -73,19 +84,28 @@ def offer_all(offers: list[Offer], name: str) -> list[str]:
     return replies
 
 
+def etrn_codes() -> dict[str, int]:
+    """The replies to an untrusted client, by domain."""
+    with (contextlib.suppress(smtplib.SMTPConnectError, smtplib.SMTPServerDisconnected),
+          smtplib.SMTP(configurations.LISTEN, 2525, "client.test", SECONDS, (configurations.STRANGER, 0)) as client):
+        client.ehlo()
+        return {domain: client.docmd("ETRN", domain)[0] for domain in configurations.DOMAINS[:5]}
+    return {}
+
+
 def outcomes(world: World, name: str, replies: list[str]) -> list[Outcome]:
-    return [Outcome(reply, world.arrivals.pop(f"offer {name}-{number}", None)) for number, reply in enumerate(replies)]
+    return [Outcome(reply, world.arrivals.pop(f"offer {name}-{number}", {})) for number, reply in enumerate(replies)]
 
 
-def through_postfix(world: World, seed: int, configuration: Configuration) -> list[Outcome]:
+def through_postfix(world: World, seed: int, configuration: Configuration) -> tuple[list[Outcome], dict[str, int]]:
     old = world.old
     services = "".join(line for line in postfix.MASTER.splitlines(True) if not line.endswith(("smtp\n", "smtpd\n")))
     with old.running_with({"main.cf": configuration.main_text(world.settings),
                            "master.cf": services + configuration.master_text(), **configuration.tables}):
         replies = offer_all(configuration.offers, f"postfix-{seed}")
-        wait_until(lambda: len(re.findall(r" to=<(?:user|nobody).* status=", old.log_text())) >= replies.count(""),
-                   SECONDS, lambda: f"Postfix tries every message:\n{old.log_text()[-3000:]}", poll=0.01)
-    return outcomes(world, f"postfix-{seed}", replies)
+        wait_until(lambda: old.queue_empty(("incoming", "active")), SECONDS,
+                   lambda: f"Postfix tries every message:\n{old.log_text()[-3000:]}", poll=0.02)
+        return outcomes(world, f"postfix-{seed}", replies), etrn_codes()
 
 
 def has_failed(entry: dict) -> bool:
@@ -99,26 +119,55 @@ def is_settled(node: harness.Node) -> bool:
     return all(has_failed(entry) for page in pages for entry in json.loads(page).get("messages", []))
 
 
-def through_node(world: World, seed: int, configuration: Configuration) -> tuple[list[Outcome], list[dict], str]:
+def through_node(world: World, seed: int,
+                 configuration: Configuration) -> tuple[list[Outcome], dict[str, int], list[dict], str]:
     """Also the NOT POSSIBLE lines of the import, and the files that it wrote."""
-    with imported_node(world, "ops@client.test") as (node, lost, files):
+    with imported_node(world, "ops@client.test", configuration.hosted) as (node, report, files):
         if any(offer.logs_in for offer in configuration.offers):
             node.cli("user", "add", configurations.USER, "--senders", "@client.test", "--password-stdin",
                      input_text=configurations.PASSWORD + "\n")
         replies = offer_all(configuration.offers, f"node-{seed}")
         wait_until(lambda: is_settled(node), SECONDS,
                    lambda: f"the node tries every message:\n{node.cli('queue', 'list').stdout}")
-        return outcomes(world, f"node-{seed}", replies), lost, files
+        return outcomes(world, f"node-{seed}", replies), etrn_codes(), not_possible(report), files
+
+
+def said_of_alias(offer: Offer, lost: list[dict]) -> str:
+    """What the report says about the recipient's alias or catch-all."""
+    keys = (offer.recipient.replace("+tag", ""), offer.recipient[offer.recipient.index("@"):])
+    return "\n".join(one["text"] for one in lost if one["name"] in keys)
+
+
+def judge_refusals(old: Outcome, new: Outcome, lost: list[dict], relays: bool) -> str:
+    if old.reply.startswith("4") and new.reply.startswith("4"):
+        return DEFERRED
+    if not old.reply.startswith("4") or not new.reply.startswith("5"):
+        return "both refuse"
+    if new.reply.startswith("530"):
+        return "authentication required"
+    if "Relay access denied" in old.reply and "(check " in new.reply:
+        return "checks come before relay control"
+    is_reported = any(ACCESS_SETTING.fullmatch(one["name"]) for one in lost)
+    return "refused by a rule, as reported" if relays and is_reported else ""
 
 
 def judge_access(offer: Offer, old: Outcome, new: Outcome, lost: list[dict], relays: bool) -> str:
     """For an offer that only one side accepted: the documented reason, or "". `relays`: the client may relay anyway."""
     said = "\n".join(setting["text"] for setting in lost)
+    if new.reply and LOST_ALIAS.search(said_of_alias(offer, lost)):
+        return "alias not converted, as reported"
+    if new.reply and not old.arrival and offer.recipient.endswith(configurations.ALIAS_DOMAIN):
+        return "refused instead of bounced"
     if new.reply:
         is_reported = "not trusted" in said or any(ACCESS_SETTING.fullmatch(one["name"]) for one in lost)
         return "refused, as reported" if is_reported else ""
-    if "User unknown in relay recipient table" in old.reply and relays:
+    if re.search("User unknown in (relay recipient|virtual alias) table", old.reply) and relays:
         return "recipient lists are for strangers"
+    if re.search("(undeliverable|unverified) address", old.reply):
+        if re.search("every recipient at|are not verified", said) or LOST_ALIAS.search(said_of_alias(offer, lost)):
+            return "not verified, as reported"
+        is_outage = "unverified address" in old.reply and not new.arrival
+        return "accepted while the next hop cannot be asked" if is_outage else ""
     if NO_TRANSPORT.search(old.reply) and not new.arrival:
         return "accepted but not sent" if "held" in said or (relays and old.reply.startswith("5")) else ""
     if offer.logs_in:
@@ -129,8 +178,30 @@ def judge_access(offer: Offer, old: Outcome, new: Outcome, lost: list[dict], rel
     return ""
 
 
+def judge_deliveries(offer: Offer, old: Arrivals, new: Arrivals, lost: list[dict], relays: bool) -> list[str]:
+    """For a message that both sides accepted: a verdict for each recipient that it reached."""
+    if old.keys() != new.keys():
+        if not relays and LOST_ALIAS.search(said_of_alias(offer, lost)):
+            return ["alias not converted, as reported"]
+        if relays and not old and offer.recipient.endswith(configurations.ALIAS_DOMAIN):
+            return ["recipient lists are for strangers"]
+        said = "".join(one["text"] for one in lost) if relays else said_of_alias(offer, lost)
+        if "extension" in said:
+            old, new = ({to.replace("+tag", ""): how for to, how in side.items()} for side in (old, new))
+    return [judge_delivery(old.get(to), new.get(to), lost) for to in old | new] or ["same"]
+
+
+def judge_etrn(configuration: Configuration, old: dict[str, int], new: dict[str, int], accepted: set[str],
+               lost: list[dict]) -> list[str]:
+    """`accepted`: the domains for which the node has mail from untrusted clients. Returns the differences."""
+    wrong = [f"ETRN {domain}: 250 from Postfix, {new.get(domain)} from the node"
+             for domain in accepted if old.get(domain) == 250 != new.get(domain)]
+    restricted = {name for name in ("smtpd_etrn_restrictions", "fast_flush_domains")
+                  if configuration.main.get(name, "$relay_domains") != "$relay_domains"}
+    return wrong + [f"{name} is not reported" for name in restricted - {one["name"] for one in lost}]
+
+
 def judge_delivery(old: Arrival | None, new: Arrival | None, lost: list[dict]) -> str:
-    """For a message that both sides accepted."""
     said = "\n".join(setting["text"] for setting in lost)
     if old == new or (old and new and dataclasses.replace(old, tls=True) == new):
         return "same"
@@ -145,24 +216,27 @@ def judge_delivery(old: Arrival | None, new: Arrival | None, lost: list[dict]) -
 
 def compare(world: World, seed: int) -> str:
     configuration = configurations.generate(seed)
-    before = through_postfix(world, seed, configuration)
-    after, lost, files = through_node(world, seed, configuration)
+    before, old_etrn = through_postfix(world, seed, configuration)
+    after, new_etrn, lost, files = through_node(world, seed, configuration)
     rows = list(zip(configuration.offers, before, after))
     # Whom Postfix let past its restrictions for a domain that it never relays for strangers.
     relaying = {offer.client for offer, old, _ in rows
                 if offer.recipient.endswith(("far.test", "bank.test")) and not offer.logs_in
                 and (not old.reply or NO_TRANSPORT.search(old.reply) or configurations.BLOCKED in old.reply)}
     verdicts: collections.Counter[str] = collections.Counter()
-    wrong = []
+    incoming = [row for row in rows if row[0].client not in relaying and not row[0].logs_in]
+    accepted = {offer.recipient.partition("@")[2] for offer, _, new in incoming if not new.reply}
+    wrong = judge_etrn(configuration, old_etrn, new_etrn, accepted, lost)
     for offer, old, new in rows:
+        relays = offer.logs_in or offer.client in relaying
         if old.reply and new.reply:
-            verdict = "both refuse"
+            found = [judge_refusals(old, new, lost, relays)]
         elif old.reply or new.reply:
-            verdict = judge_access(offer, old, new, lost, offer.logs_in or offer.client in relaying)
+            found = [judge_access(offer, old, new, lost, relays)]
         else:
-            verdict = judge_delivery(old.arrival, new.arrival, lost)
-        verdicts[verdict] += 1
-        if not verdict:
+            found = judge_deliveries(offer, old.arrival, new.arrival, lost, relays)
+        verdicts.update(found)
+        if not all(found):
             wrong.append(f"{offer}\n  Postfix: {old}\n  node:    {new}")
     text_of_both = configuration.main_text({}) + configuration.master_text()
     tables = "".join(f"--- {name}\n{text}" for name, text in configuration.tables.items()
@@ -175,6 +249,9 @@ def compare(world: World, seed: int) -> str:
                                      and not offer.logs_in and bool(new.reply) for offer, _, new in rows)
     world.totals[EXTENSION] += sum("+" in offer.recipient and not new.reply for offer, _, new in rows
                                    if "relay_recipient_maps" in configuration.main and offer.client not in relaying)
+    world.totals[ALIASED] += sum(bool(new.arrival) and offer.recipient not in new.arrival for offer, _, new in incoming)
+    world.totals[VERIFIED] += sum("undeliverable address" in old.reply and bool(new.reply) for _, old, new in incoming)
+    world.totals["ETRN accepted by both"] += sum(old_etrn.get(domain) == 250 for domain in accepted)
     world.totals["delivered by both"] += sum(bool(old.arrival and new.arrival) for _, old, new in rows)
     return f"{len(rows)} offers"
 
@@ -183,13 +260,14 @@ def says_enough(totals: collections.Counter[str]) -> str:
     """An import that refused or held everything, and said so, would pass every comparison."""
     figures = ", ".join(f"{count} {verdict}" for verdict, count in totals.most_common())
     expect(totals["delivered by both"] > totals["refused, as reported"] + totals["held, as reported"], figures)
-    expect(totals[CLOSED_PORT] > 0 and totals[EXTENSION] > 0, figures)
+    expect(all(totals[kind] > 0 for kind in (CLOSED_PORT, EXTENSION, ALIASED, VERIFIED, DEFERRED)), figures)
+    expect(totals[ALIASED] > totals["alias not converted, as reported"], figures)
     return figures
 
 
 def main() -> int:
     parser = cases.make_parser(__doc__)
-    parser.add_argument("--count", type=int, default=30, help="of configurations")
+    parser.add_argument("--count", type=int, default=60, help="of configurations")
     parser.add_argument("--seed", type=int, default=1, help="of the first configuration")
     options = parser.parse_args()
     counter = Cases(options.only)
@@ -201,7 +279,7 @@ def main() -> int:
     with private_world({}) as world:
         for seed in range(options.seed, options.seed + options.count):
             counter.run(f"configuration {seed}", compare, world, seed)
-        if options.count >= 30:
+        if options.count >= 60:
             counter.run("most mail takes the same way", says_enough, world.totals)
     return counter.finish()
 

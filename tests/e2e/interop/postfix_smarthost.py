@@ -208,7 +208,8 @@ def compare(world, hosts, case):
             tools.run_client([*postfix.command("postalias"), "-c", str(config), f"hash:{config}/table0"])
         before = results(case, hosts, postfix_is_settled, old.log_text)
         expect(case.shows in before, f"Postfix: {before}\n{old.log_text()}")
-    with postfix_world.imported_node(world, "ops@corp.test") as (node, lost, files):
+    with postfix_world.imported_node(world, "ops@corp.test") as (node, report, files):
+        lost = postfix_world.not_possible(report)
         if case.mails[0].login:
             node.cli("user", "add", USER, "--senders", "@nas.corp.test", "--password-stdin", input_text=PASSWORD + "\n")
         after = results(case, hosts, node_is_settled, lambda: files + node.cli("queue", "list").stdout)

@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import ssl
 import subprocess
 import tempfile
@@ -21,6 +22,7 @@ import postfix_configurations as configurations
 import sasl
 import scripted_smtp
 import tools
+from cases import expect
 
 MAIN = """inet_interfaces = all
 relayhost =
@@ -39,6 +41,8 @@ smtpd_tls_key_file = {folder}/self-signed.key
 smtpd_peername_lookup = no
 smtpd_error_sleep_time = 0
 smtpd_hard_error_limit = 1000
+address_verify_map =
+address_verify_poll_count = 1
 """
 
 
@@ -51,13 +55,22 @@ class Arrival:
     tls: bool
 
 
-def record_arrival(arrivals: dict[str, Arrival], session: scripted_smtp.Session) -> None:
+Arrivals = dict[str, Arrival]  # Of one message, by recipient.
+
+
+def refuse_ghosts(session: scripted_smtp.Session) -> str | None:
+    is_unknown = scripted_smtp.path_of(session.last["RCPT"]).startswith((configurations.GHOST, "holdfastprobe"))
+    return "550 5.1.1 No such user" if is_unknown else None
+
+
+def record_arrival(arrivals: dict[str, Arrivals], session: scripted_smtp.Session) -> None:
     # A bounce quotes the subject in its body.
     if found := re.search(rb"^Subject: (offer \S+)", session.content.partition(b"\r\n\r\n")[0], re.M):
         login = session.last.get("AUTH")
         user = base64.b64decode(login.split()[2]).decode().split("\0", 1)[1] if login else ""
         ehlo = session.last.get("EHLO", "").partition(" ")[2]
-        arrivals[found[1].decode()] = Arrival(*session.socket.getsockname(), ehlo, user, session.tls)
+        arrival = Arrival(*session.socket.getsockname(), ehlo, user, session.tls)
+        arrivals.setdefault(found[1].decode(), {}).update(dict.fromkeys(session.recipients(), arrival))
 
 
 @dataclasses.dataclass
@@ -65,7 +78,7 @@ class World:
     folder: pathlib.Path
     old: postfix.Postfix
     settings: dict[str, str]  # Of every main.cf.
-    arrivals: dict[str, Arrival]  # By subject.
+    arrivals: dict[str, Arrivals]  # By subject.
     totals: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)
 
 
@@ -102,8 +115,8 @@ def private_world(more_names: dict[str, dns_responder.Answer]) -> Iterator[World
             subprocess.run(["mount", "--bind", str(folder / own), os.path.realpath(path)], check=True)
         tools.create_secrets_key(folder / "secrets.key")
         stack.enter_context(dns_responder.Responder(zone() | more_names, port=53))
-        arrivals: dict[str, Arrival] = {}
-        answers = {"DOT": lambda session: record_arrival(arrivals, session)}
+        arrivals: dict[str, Arrivals] = {}
+        answers = {"RCPT": refuse_ghosts, "DOT": lambda session: record_arrival(arrivals, session)}
         for port in configurations.HOP_PORTS:
             stack.enter_context(scripted_smtp.Host("0.0.0.0", port, answers, contexts, keywords=("AUTH PLAIN",)))
         passwords = stack.enter_context(sasl.Passwords(configurations.USER, configurations.PASSWORD))
@@ -115,22 +128,29 @@ def private_world(more_names: dict[str, dns_responder.Answer]) -> Iterator[World
         yield World(folder, old, settings, arrivals)
 
 
-def run_import(world: World, policy: pathlib.Path, *options: str) -> list[dict]:
-    """Replaces that file, and returns the NOT POSSIBLE lines."""
+def run_import(world: World, policy: pathlib.Path, *options: str) -> dict:
+    """Replaces that file, and returns the report."""
     policy.unlink(missing_ok=True)
-    report = json.loads(tools.run_client([
+    return json.loads(tools.run_client([
         harness.find_binary("ops/cli/holdfast"), "--output", "json", "import", "postfix",
         str(world.old.directory / "config"), "--out", str(policy), *options]))
+
+
+def not_possible(report: dict) -> list[dict]:
     return [setting for setting in report["settings"] if setting["outcome"] == "NOT_POSSIBLE"]
 
 
 @contextlib.contextmanager
-def imported_node(world: World, postmaster: str) -> Iterator[tuple[harness.Node, list[dict], str]]:
-    """A running node with the configuration of the stopped Postfix, the NOT POSSIBLE lines, and the imported files."""
+def imported_node(world: World, postmaster: str, hosted: bool = False) -> Iterator[tuple[harness.Node, dict, str]]:
+    """A node with the configuration of the stopped Postfix, after the commands that the import printed.
+
+    Also the report, and the imported files. `postmaster` may be empty.
+    """
     with harness.Node(harness.NodeOptions()) as node:
         policy, imported, secrets = (node.directory / name for name in ("policy.textproto", "imported", "secrets"))
-        lost = run_import(world, policy, "--node-file", str(imported), "--secrets", str(secrets),
-                          "--postmaster", postmaster)
+        report = run_import(world, policy, "--node-file", str(imported), "--secrets", str(secrets),
+                            *(["--postmaster", postmaster] if postmaster else []),
+                            *(["--hosted", str(node.directory)] if hosted else []))
         own = re.sub(r"^(data_dir|user|policy_file|secrets_key_file):.*\n", "", imported.read_text(), flags=re.M)
         for_tests = re.sub(r"^(listeners|sessions) .*\n", "", node.config.read_text(), flags=re.M)
         node.config.write_text(f'{for_tests}{own}secrets_key_file: "{world.folder}/secrets.key"\n'
@@ -138,4 +158,11 @@ def imported_node(world: World, postmaster: str) -> Iterator[tuple[harness.Node,
         node.start()
         for secret in secrets.iterdir():
             node.cli("secret", "set", secret.name, input_text=secret.read_text())
-        yield node, lost, policy.read_text() + own
+        files = "".join(path.read_text() for path in (policy, *node.directory.glob("hosted-*"))) + own
+        for command in report["commands"]:
+            source, _, words = command.partition("holdfast ")
+            if source or words.startswith(("hosted ", "recipients ")):
+                piped = tools.run_client(shlex.split(source.rstrip("| "))) if source else None
+                done = node.cli(*shlex.split(words), input_text=piped, check=False)
+                expect(done.returncode == 0, f"{command}: {done.stdout}{done.stderr}\n{files}")
+        yield node, report, files

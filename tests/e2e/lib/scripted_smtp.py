@@ -98,6 +98,10 @@ class Session:
         self.tls, self.content = False, b""
         self._host, self._file, self._rcpts = host, connection.makefile("rb"), []
 
+    def recipients(self) -> list[str]:
+        """Those that the current transaction has accepted."""
+        return [path_of(rcpt) for rcpt in self._rcpts]
+
     def is_connected(self) -> bool:
         """Asks the kernel, because the session's thread may not have seen the end yet."""
         poll, descriptor = select.poll(), self.socket.fileno()
