@@ -57,8 +57,7 @@ absl::StatusOr<RelayRules> RelayRules::Create(const RelayRulesOptions& options) 
       return MakeStatus(absl::StatusCode::kInvalidArgument,
                         "relay domain \"{}\" is not a domain name", entry.domain);
     }
-    Domain domain;
-    domain.defers_unknown = entry.defers_unknown;
+    Domain domain{std::nullopt, entry.defers_unknown};
     if (entry.recipients) {
       domain.recipients.emplace();
       for (const std::string& recipient : *entry.recipients) {

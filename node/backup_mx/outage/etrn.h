@@ -1,8 +1,8 @@
 // node/backup_mx/outage/etrn.h
 // EtrnChecks answers ETRN (RFC 1985). For a hosted domain it requests a probe of the primary, which
-// makes the waiting mail due if it succeeds. The mail of a relay domain, or of a subdomain with a route,
-// becomes due at once. The reply is the same whether or not mail waits, the request is over its
-// rate, or delivery is paused. Other domains get 459.
+// makes the waiting mail due if it succeeds. The mail of a relay domain, or of a subdomain with a
+// route, becomes due at once. The reply is the same whether or not mail waits, the request is over
+// its rate, or delivery is paused. Other domains get 459.
 // Threads:  thread-safe.
 // Lifetime: the arguments outlive it, and it outlives all sessions.
 #pragma once

@@ -289,6 +289,14 @@ void TellServices(const PostfixContext& context, const std::vector<PostfixServer
   }
 }
 
+std::vector<node::ConfigProblem> ImportedPolicyProblems(const std::string& text) {
+  return node::ReadPolicy(text, {.beyond_loopback = true}).problems;
+}
+
+std::vector<node::ConfigProblem> ImportedNodeProblems(const std::string& text) {
+  return node::ReadNodeConfig(text, {.check_files = false}).problems;
+}
+
 }  // namespace
 
 PostfixImport ImportPostfix(const PostfixSource& source) {
@@ -336,18 +344,8 @@ PostfixImport ImportPostfix(const PostfixSource& source) {
   TellServices(context, servers);
   ReportRemaining(context, main);
 
-  result.policy = policy.Finish(
-      kPolicyHead,
-      [](const std::string& text) {
-        return node::ReadPolicy(text, {.beyond_loopback = true}).problems;
-      },
-      &notes);
-  result.node_file = node.Finish(
-      kNodeHead,
-      [](const std::string& text) {
-        return node::ReadNodeConfig(text, {.check_files = false}).problems;
-      },
-      &notes);
+  result.policy = policy.Finish(kPolicyHead, ImportedPolicyProblems, &notes);
+  result.node_file = node.Finish(kNodeHead, ImportedNodeProblems, &notes);
   result.secrets = routing.Secrets();
   result.secrets.insert(result.secrets.end(), zones.begin(), zones.end());
   result.certificates = routing.CertificateCommands();

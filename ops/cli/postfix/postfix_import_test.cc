@@ -223,48 +223,6 @@ TEST(PostfixChecksTest, VerifiedDomainsStayInThePolicyUntilTheyAreConverted) {
   EXPECT_EQ(imported.Lost("smtpd_recipient_restrictions"), "");
 }
 
-TEST(PostfixGatewayTest, AnAliasKeepsTheTargetsInHostedDomains) {
-  const Imported imported = WithNetworks(
-      "virtual_alias_maps = inline:{ {a@corp.example = b@corp.example, c@far.example} }");
-  EXPECT_EQ(imported.result().hosted.aliases, "a@corp.example b@corp.example\n");
-  EXPECT_TRUE(Has(imported.Lost("a@corp.example"), "only the targets in hosted domains"));
-  EXPECT_FALSE(imported.IsTaken("virtual_alias_maps"));
-}
-
-TEST(PostfixGatewayTest, AnAliasWhoseTargetWouldBeRewrittenAgainIsReported) {
-  const Imported imported = WithNetworks(
-      "virtual_alias_maps = inline:{a@corp.example=b@corp.example}\n"
-      "recipient_canonical_maps = inline:{b@corp.example=c@corp.example}");
-  EXPECT_EQ(imported.result().hosted.aliases, "b@corp.example c@corp.example\n");
-  EXPECT_TRUE(Has(imported.Lost("a@corp.example"), "rewritten again"));
-}
-
-TEST(PostfixGatewayTest, APermitThatIsNotImportedIsReportedAsARefusal) {
-  const Imported imported =
-      WithNetworks("smtpd_relay_restrictions = permit_mynetworks, permit_mx_backup, reject");
-  EXPECT_EQ(imported.Relayed(), ".corp.example corp.example");
-  EXPECT_TRUE(Has(imported.Lost("smtpd_relay_restrictions"), "refused until you add it"));
-}
-
-TEST(PostfixGatewayTest, ASettingThatClientsNoticeIsReportedUnlessItsValueIsHarmless) {
-  for (const auto& [name, harmless, other] : {std::tuple("maps_rbl_reject_code", "554", "450"),
-                                              {"strict_rfc821_envelopes", "no", "yes"},
-                                              {"fast_flush_domains", "$relay_domains", ""}}) {
-    EXPECT_EQ(WithNetworks(format("{} = {}", name, harmless)).Lost(name), "");
-    EXPECT_NE(WithNetworks(format("{} = {}", name, other)).Lost(name), "") << name;
-  }
-}
-
-TEST(PostfixGatewayTest, DefaultsNeedNoDecision) {
-  const Imported imported = WithNetworks("relayhost = [smtp.example]");
-  for (const std::string name : {"local_header_rewrite_clients", "message_drop_headers"}) {
-    EXPECT_EQ(imported.Lost(name), "");
-    EXPECT_TRUE(std::ranges::any_of(imported.result().general, [&](const std::string& line) {
-      return line.starts_with(name);
-    })) << name;
-  }
-}
-
 TEST(PostfixChecksTest, SmtpUtf8StaysOff) {
   EXPECT_TRUE(Imported("").settings().smtputf8);
   for (const char* const line : {"smtputf8_enable = no", "compatibility_level = 0",

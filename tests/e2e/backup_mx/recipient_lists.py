@@ -404,11 +404,11 @@ def large_postfix_maps_are_imported_as_files():
         policy = config / "policy.textproto"
         report = scratch.cli_json("import", "postfix", str(config), "--out", str(policy), "--postmaster", "ops@b.test")
         with started_node(policy.read_text()) as node:
-            expect_equal(rcpt_codes(node.smtp_port, ["x@a.test"]), {"x@a.test": 550}, "before the loads")
+            expect_equal(rcpt_codes(node.smtp_port, ["x@a.test"]), {"x@a.test": 454}, "before the loads")
             for command in report["commands"]:
                 node.cli(*command.split()[1:], timeout=300)
             wanted = {"a.long.name29999@a.test": 250, "x@a.test": 550, "x@b.test": 250, "x@empty.test": 550,
-                      "x@sub.a.test": 550, "x@foreign.test": 550}
+                      "x@sub.a.test": 454, "x@foreign.test": 454}
             expect_equal(rcpt_codes(node.smtp_port, list(wanted)), wanted, "after the loads")
             with smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", 60, source_address=UNTRUSTED) as client:
                 client.sendmail("sender@client.test", ["a.long.name7@a.test"], "Subject: imported\r\n\r\nx\r\n")

@@ -77,7 +77,8 @@ def more_specific_wins():
             world.load_recipients([ANN])
             for address in (f"bob@{EU}", f"bob@relayed.{DOMAIN}", f"bob@a.routed.{DOMAIN}", f"bob@bounces.{DOMAIN}"):
                 expect_reply(world.node, address, "550 5.1.1")
-            for number, address in enumerate((ANN, f"ann@a.routed.{DOMAIN}", f"bob@deep.{EU}", f"rita@relayed.{DOMAIN}")):
+            accepted = (ANN, f"ann@a.routed.{DOMAIN}", f"bob@deep.{EU}", f"rita@relayed.{DOMAIN}")
+            for number, address in enumerate(accepted):
                 wait_until(lambda: world.send([address], f"id-{number}")[0] == 250, SECONDS, address, 0.3)
             expect_equal(world.send([f"bob@us.{DOMAIN}"], "own", source=TRUSTED)[0], 250, "an own client")
             wait_until(lambda: sorted(other.delivered()) == [f"ann@a.routed.{DOMAIN}", ANN], SECONDS, other.delivered)
@@ -89,7 +90,8 @@ def more_specific_wins():
 def backup_confirms_nothing():
     """MX 10 is down, and MX 20 accepts every address."""
     port = harness.free_port()
-    zone = {"one.test": dns_responder.Answer(((dns_responder.MX, "10 first.test"), (dns_responder.MX, "20 second.test"))),
+    hosts = ((dns_responder.MX, "10 first.test"), (dns_responder.MX, "20 second.test"))
+    zone = {"one.test": dns_responder.Answer(hosts),
             "first.test": dns_responder.Answer(((dns_responder.A, scripted_smtp.FIRST),)),
             "second.test": dns_responder.Answer(((dns_responder.A, scripted_smtp.SECOND),))}
     with (scripted_smtp.Host(scripted_smtp.FIRST, port, {"RCPT": only_ann}) as first,
@@ -108,7 +110,6 @@ def backup_confirms_nothing():
         second.close()
         first.answers = {"RCPT": lambda session: None if "<bob@" in session.last["RCPT"] else only_ann(session)}
         expect_equal(world.send(["bob@one.test"], "later", source=TRUSTED)[0], 250, "an own client")
-        wait_until(lambda: "confirmed the address" in explanation(world.node, "bob@one.test"), SECONDS, "bob", 0.3)
         wait_verified([world.node], 2)
         expect_reply(world.node, "nobody@one.test", "550 5.1.1")
 

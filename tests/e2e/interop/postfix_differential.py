@@ -23,17 +23,14 @@ import postfix
 import postfix_configurations as configurations
 from cases import Cases, expect, wait_until
 from postfix_configurations import Configuration, Offer
-from postfix_world import Arrival, Arrivals, World, imported_node, not_possible, private_world
+from postfix_world import SECONDS, Arrival, Arrivals, World, imported_node, not_possible, offer_all, private_world
 
-SECONDS = 60
 # Settings whose NOT POSSIBLE lines can explain that the node refuses what Postfix accepted.
 ACCESS_SETTING = re.compile(r"mynetworks.*|smtpd_\w+_restrictions|smtpd_tls_security_level|relay_domains|\d+")
 # The reply for a recipient whose transport is `error` or `retry`.
 NO_TRANSPORT = re.compile(r"^\d+ \d\.1\.1 (?!.*User unknown)")
 CLOSED_PORT = "trusted clients refused on the submission port"
 EXTENSION = "extensions accepted where there is a recipient list"
-# Postfix's probe is on its way, or the node is at its limit of probes.
-PROBING = re.compile("verification in progress|cannot be verified now")
 LOST_ALIAS = re.compile("does not apply to incoming mail|reaches only the targets|only the recipients that")
 ALIASED, VERIFIED, DEFERRED = "incoming mail delivered by an alias", "refused after a probe", "both defer"
 OTHER_LOGIN = "own login is used|no route names this host|MX host of the next hop|login needs a host"
@@ -43,45 +40,6 @@ OTHER_LOGIN = "own login is used|no route names this host|MX host of the next ho
 class Outcome:
     reply: str  # Empty: accepted.
     arrival: Arrivals
-
-
-def send(client: smtplib.SMTP, offer: Offer, subject: str) -> str:
-    def refusal() -> str:
-        for command in ("RSET", f"MAIL FROM:<{offer.sender}>", f"RCPT TO:<{offer.recipient}>"):
-            code, text = client.docmd(command)
-            if code != 250:
-                return f"{code} {text.decode()}"
-        return ""
-
-    def decided() -> list[str]:
-        return [] if PROBING.search(reply := refusal()) else [reply]
-    if reply := wait_until(decided, SECONDS, f"the verification of {offer}", poll=0.1)[0]:
-        return reply
-    code, text = client.data(f"From: <{offer.sender or 'nobody@client.test'}>\r\nSubject: {subject}\r\n\r\nx\r\n")
-    return "" if code == 250 else f"{code} {text.decode()}"
-
-
-def offer_all(offers: list[Offer], name: str) -> list[str]:
-    """The refusal of each offer, or "". Offers of one client share a connection."""
-    replies = []
-    sessions: dict[tuple[int, str, bool], smtplib.SMTP] = {}
-    with contextlib.ExitStack() as stack:
-        for number, offer in enumerate(offers):
-            key = (offer.port, offer.client, offer.logs_in)
-            try:
-                if key not in sessions:
-                    stack.close()
-                    client = smtplib.SMTP(configurations.LISTEN, offer.port, "client.test", SECONDS, (offer.client, 0))
-                    stack.callback(client.close)
-                    if offer.logs_in:
-                        client.starttls()
-                        client.login(configurations.USER, configurations.PASSWORD)
-                    client.ehlo_or_helo_if_needed()
-                    sessions[key] = client
-                replies.append(send(sessions[key], offer, f"offer {name}-{number}"))
-            except (smtplib.SMTPResponseException, smtplib.SMTPNotSupportedError) as refusal:
-                replies.append(str(refusal))
-    return replies
 
 
 def etrn_codes() -> dict[str, int]:

@@ -16,8 +16,7 @@ import postfix_world
 import scripted_smtp
 from cases import Cases, expect, expect_equal, wait_until
 from postfix_configurations import GHOST, HOSTS, STRANGER, Offer
-from postfix_differential import SECONDS, offer_all
-from postfix_world import not_possible
+from postfix_world import SECONDS, not_possible, offer_all
 
 PORT, OWN_ADDRESS = 2525, "192.0.2.10"
 PRIMARY, LATE = HOSTS["hop.plain.test"][0], "198.51.100.9"

@@ -9,6 +9,7 @@ import os
 import pathlib
 import re
 import shlex
+import smtplib
 import ssl
 import subprocess
 import tempfile
@@ -22,8 +23,12 @@ import postfix_configurations as configurations
 import sasl
 import scripted_smtp
 import tools
-from cases import expect
+from cases import expect, wait_until
+from postfix_configurations import Offer
 
+SECONDS = 60
+# Postfix's probe is on its way, or the node is at its limit of probes.
+PROBING = re.compile("verification in progress|cannot be verified now")
 MAIN = """inet_interfaces = all
 relayhost =
 smtp_host_lookup = dns
@@ -126,6 +131,45 @@ def private_world(more_names: dict[str, dns_responder.Answer]) -> Iterator[World
         settings = dict(re.findall(r"^(\w+) = ?(.*)", (old.directory / "config" / "main.cf").read_text(), re.M))
         del settings["mynetworks"]
         yield World(folder, old, settings, arrivals)
+
+
+def send(client: smtplib.SMTP, offer: Offer, subject: str) -> str:
+    def refusal() -> str:
+        for command in ("RSET", f"MAIL FROM:<{offer.sender}>", f"RCPT TO:<{offer.recipient}>"):
+            code, text = client.docmd(command)
+            if code != 250:
+                return f"{code} {text.decode()}"
+        return ""
+
+    def decided() -> list[str]:
+        return [] if PROBING.search(reply := refusal()) else [reply]
+    if reply := wait_until(decided, SECONDS, f"the verification of {offer}", poll=0.1)[0]:
+        return reply
+    code, text = client.data(f"From: <{offer.sender or 'nobody@client.test'}>\r\nSubject: {subject}\r\n\r\nx\r\n")
+    return "" if code == 250 else f"{code} {text.decode()}"
+
+
+def offer_all(offers: list[Offer], name: str) -> list[str]:
+    """The refusal of each offer, or "". Offers of one client share a connection."""
+    replies = []
+    sessions: dict[tuple[int, str, bool], smtplib.SMTP] = {}
+    with contextlib.ExitStack() as stack:
+        for number, offer in enumerate(offers):
+            key = (offer.port, offer.client, offer.logs_in)
+            try:
+                if key not in sessions:
+                    stack.close()
+                    client = smtplib.SMTP(configurations.LISTEN, offer.port, "client.test", SECONDS, (offer.client, 0))
+                    stack.callback(client.close)
+                    if offer.logs_in:
+                        client.starttls()
+                        client.login(configurations.USER, configurations.PASSWORD)
+                    client.ehlo_or_helo_if_needed()
+                    sessions[key] = client
+                replies.append(send(sessions[key], offer, f"offer {name}-{number}"))
+            except (smtplib.SMTPResponseException, smtplib.SMTPNotSupportedError) as refusal:
+                replies.append(str(refusal))
+    return replies
 
 
 def run_import(world: World, policy: pathlib.Path, *options: str) -> dict:
