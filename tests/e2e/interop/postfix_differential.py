@@ -103,6 +103,9 @@ def judge_refusals(old: Outcome, new: Outcome, lost: list[dict], relays: bool) -
         return "both refuse"
     if new.reply.startswith("530"):
         return "authentication required"
+    if "unverified address" in old.reply and "5.1.1" in new.reply and any(
+            "listed recipients" in one["text"] for one in lost):
+        return "unlisted, and refused before Postfix's probe has an answer"
     if "Relay access denied" in old.reply and "(check " in new.reply:
         return "checks come before relay control"
     is_reported = any(ACCESS_SETTING.fullmatch(one["name"]) for one in lost)
