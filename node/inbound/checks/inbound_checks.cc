@@ -4,13 +4,16 @@
 #include <utility>
 #include <vector>
 
-#include "node/inbound/checks/client_name.h"
-#include "node/inbound/checks/inbound_dns.h"
+#include "node/inbound/checks/client_names.h"
 
 namespace holdfast::node {
 namespace {
 
+// Timeouts of the client's name: if a check needs it, and if only the Received field does.
 constexpr absl::Duration kClientNameTimeout = absl::Seconds(5);
+constexpr absl::Duration kTracedNameTimeout = absl::Seconds(2);
+// A person or an application may be waiting for our own clients.
+constexpr absl::Duration kOwnTracedNameTimeout = absl::Milliseconds(500);
 
 struct ChainLink {
   InboundChecks::Position position;
@@ -18,18 +21,27 @@ struct ChainLink {
   bool needs_client_name;
 };
 
-class CheckChain final : public smtp::SessionCheck {
+}  // namespace
+
+class InboundChecks::Chain final : public smtp::SessionCheck {
  public:
-  // `name` is null if no link needs it.
-  CheckChain(std::vector<ChainLink> links, std::shared_ptr<DnsResult<ClientName>> name)
+  // `name` is null if the client's address is unknown.
+  Chain(std::vector<ChainLink> links, ClientNames::Lookup name)
       : links_(std::move(links)), name_(std::move(name)) {}
 
+  bool has_links() const { return !links_.empty(); }
+
   bool Wants(const smtp::CheckQuestion& question) override {
+    if (LacksName(question)) return true;
     return std::any_of(links_.begin(), links_.end(),
                        [&question](const ChainLink& link) { return IsFor(link, question); });
   }
 
   boost::asio::awaitable<void> Check(smtp::CheckQuestion& question) override {
+    if (LacksName(question)) {
+      co_await name_->Wait();
+      SetName(*name_->value(), question);
+    }
     for (const ChainLink& link : links_) {
       if (!IsFor(link, question)) continue;
       if (link.needs_client_name) {
@@ -64,10 +76,18 @@ class CheckChain final : public smtp::SessionCheck {
 
   void Cancel() override {
     cancelled_ = true;
+    if (name_ != nullptr && !name_->value()) name_->Set({});
     for (const ChainLink& link : links_) link.check->Cancel();
   }
 
  private:
+  // The Received field is written next, and there may be a name that the session does not have.
+  bool LacksName(const smtp::CheckQuestion& question) const {
+    if (question.stage != smtp::CheckStage::kData || name_ == nullptr) return false;
+    return question.client.reverse_name.empty() &&
+           (!name_->value() || name_->value()->status == smtp::ClientNameStatus::kVerified);
+  }
+
   static bool IsFor(const ChainLink& link, const smtp::CheckQuestion& question) {
     if (question.relay_denied && link.position > InboundChecks::kRecipients) return false;
     return link.check->Wants(question);
@@ -82,50 +102,63 @@ class CheckChain final : public smtp::SessionCheck {
   }
 
   const std::vector<ChainLink> links_;
-  const std::shared_ptr<DnsResult<ClientName>> name_;
+  const ClientNames::Lookup name_;
   bool cancelled_ = false;
 };
 
 // For a client that connected before the node knew which checks there are. The admission policy
 // refuses MAIL until then, so the first MAIL that arrives here can tell.
-class EarlySessionCheck final : public smtp::SessionCheck {
+class InboundChecks::EarlySession final : public smtp::SessionCheck {
  public:
-  EarlySessionCheck(InboundChecks& checks, boost::asio::any_io_executor executor)
+  EarlySession(InboundChecks& checks, boost::asio::any_io_executor executor)
       : checks_(checks), executor_(std::move(executor)) {}
 
   bool Wants(const smtp::CheckQuestion& question) override {
-    return question.stage == smtp::CheckStage::kMail;
+    return question.stage == smtp::CheckStage::kMail ||
+           (chain_ != nullptr && chain_->Wants(question));
   }
 
   boost::asio::awaitable<void> Check(smtp::CheckQuestion& question) override {
-    if (!checks_.ready()) {
+    if (question.stage != smtp::CheckStage::kMail) {
+      co_await chain_->Check(question);
+    } else if (!checks_.ready()) {
       question.reply = smtp::Reply(451, {4, 3, 2}, smtp::RefusalReason::kNotReady,
                                    "Not ready yet: the policy is not known");
-    } else if (checks_.Open(question.client, question.trusted, executor_) != nullptr) {
+    } else {
+      chain_ = checks_.OpenChain(question.client, question.trusted, executor_);
+      if (!chain_->has_links()) co_return;
+      chain_.reset();
       question.reply = smtp::Reply(421, {4, 3, 2}, smtp::RefusalReason::kNotReady,
                                    "This connection was opened during startup; connect again");
     }
-    co_return;
+  }
+
+  void Cancel() override {
+    if (chain_ != nullptr) chain_->Cancel();
   }
 
  private:
   InboundChecks& checks_;
   const boost::asio::any_io_executor executor_;
+  std::unique_ptr<Chain> chain_;  // Without links: it only supplies the client's name.
 };
 
-}  // namespace
-
-void InboundChecks::Start(InboundDns* dns, std::function<bool()> policy_known) {
-  dns_ = dns;
+void InboundChecks::Start(ClientNames* names, std::function<bool()> policy_known) {
+  names_ = names;
   policy_known_ = std::move(policy_known);
   started_.store(true, std::memory_order_release);
 }
 
 std::unique_ptr<smtp::SessionCheck> InboundChecks::Open(
     const smtp::ClientFacts& client, bool trusted, const boost::asio::any_io_executor& executor) {
-  if (!ready()) return std::make_unique<EarlySessionCheck>(*this, executor);
+  if (!ready()) return std::make_unique<EarlySession>(*this, executor);
+  return OpenChain(client, trusted, executor);
+}
+
+std::unique_ptr<InboundChecks::Chain> InboundChecks::OpenChain(
+    const smtp::ClientFacts& client, bool trusted, const boost::asio::any_io_executor& executor) {
   std::vector<ChainLink> links;
-  std::shared_ptr<DnsResult<ClientName>> name;
+  ClientNames::Lookup name;
   for (size_t position = 0; position < kPositions; ++position) {
     smtp::SessionCheckSource* const source = sources_[position];
     if (source == nullptr) continue;
@@ -133,15 +166,16 @@ std::unique_ptr<smtp::SessionCheck> InboundChecks::Open(
     if (check == nullptr) continue;
     const bool needs_name = source->NeedsClientName() && !client.unnamed;
     if (needs_name && name == nullptr) {
-      name = dns_->Start<ClientName>(executor, kClientNameTimeout,
-                                     [address = client.address](smtp::DnsNotes& notes) {
-                                       return ConfirmClientName(address, notes);
-                                     });
+      name = names_->Ask(client.address, kClientNameTimeout, executor);
     }
     links.push_back({static_cast<Position>(position), std::move(check), needs_name});
   }
-  if (links.empty()) return nullptr;
-  return std::make_unique<CheckChain>(std::move(links), std::move(name));
+  if (name == nullptr && !client.unnamed) {
+    const bool is_own = trusted || !client.roles.mx;
+    name = names_->RecallOrAsk(client.address, is_own ? kOwnTracedNameTimeout : kTracedNameTimeout,
+                               executor);
+  }
+  return std::make_unique<Chain>(std::move(links), std::move(name));
 }
 
 }  // namespace holdfast::node

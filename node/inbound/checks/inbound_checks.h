@@ -4,7 +4,11 @@
 // checks in the order of Position, until one of them replies.
 //
 // A recipient that is still `relay_denied` after kRecipients is refused there, so later checks see
-// only recipients that would be accepted. A session for which no source opens a check has no chain.
+// only recipients that would be accepted.
+//
+// The chain also supplies the client's reverse DNS name for the Received field. The lookup begins
+// with the connection. Unless a check needs the name, only DATA waits for it, and no result refuses
+// mail.
 //
 // Threads:  Set() and Start() from the thread that starts the node; Open() from any io thread.
 // Lifetime: it and the sources outlive every session.
@@ -20,7 +24,7 @@
 
 namespace holdfast::node {
 
-class InboundDns;
+class ClientNames;
 
 class InboundChecks final : public smtp::SessionCheckSource {
  public:
@@ -39,7 +43,7 @@ class InboundChecks final : public smtp::SessionCheckSource {
   void Set(Position position, smtp::SessionCheckSource* source) { sources_[position] = source; }
   // All sources are set. `policy_known` is thread-safe. A client that connects before both hold,
   // and whose session turns out to need a check, gets 421 at MAIL: it must not bypass the check.
-  void Start(InboundDns* dns, std::function<bool()> policy_known);
+  void Start(ClientNames* names, std::function<bool()> policy_known);
 
   std::unique_ptr<smtp::SessionCheck> Open(const smtp::ClientFacts& client, bool trusted,
                                            const boost::asio::any_io_executor& executor) override;
@@ -47,8 +51,14 @@ class InboundChecks final : public smtp::SessionCheckSource {
   bool ready() const { return started_.load(std::memory_order_acquire) && policy_known_(); }
 
  private:
+  class Chain;
+  class EarlySession;
+
+  std::unique_ptr<Chain> OpenChain(const smtp::ClientFacts& client, bool trusted,
+                                   const boost::asio::any_io_executor& executor);
+
   std::array<smtp::SessionCheckSource*, kPositions> sources_ = {};
-  InboundDns* dns_ = nullptr;
+  ClientNames* names_ = nullptr;
   std::function<bool()> policy_known_;
   std::atomic<bool> started_{false};
 };

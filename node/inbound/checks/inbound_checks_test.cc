@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "node/inbound/checks/inbound_dns.h"
+#include "node/inbound/checks/client_names.h"
 
 namespace holdfast::node {
 namespace {
@@ -47,9 +47,14 @@ class InboundChecksTest : public ::testing::Test {
     checks_.Set(InboundChecks::kBlocklists, &blocklists_);
   }
   void Start() {
-    checks_.Start(&dns_, [] { return true; });
+    checks_.Start(&names_, [] { return true; });
   }
   std::unique_ptr<smtp::SessionCheck> Open() { return checks_.Open({}, false, io_.get_executor()); }
+  static bool Waits(smtp::SessionCheck& check, smtp::CheckStage stage) {
+    CheckQuestion question;
+    question.stage = stage;
+    return check.Wants(question);
+  }
   CheckQuestion Ask(smtp::SessionCheck& check, smtp::CheckStage stage, bool relay_denied = false) {
     CheckQuestion question;
     question.stage = stage;
@@ -62,14 +67,37 @@ class InboundChecksTest : public ::testing::Test {
   }
 
   boost::asio::io_context io_;
-  InboundDns dns_{io_.get_executor(), [] { return absl::UnavailableError("no resolver"); }};
+  ManualClock clock_{absl::UnixEpoch()};
+  ClientNames names_{clock_, io_.get_executor(),
+                     [] { return absl::UnavailableError("no resolver"); }};
   ActionSource blocklists_, recipients_, filters_;
   InboundChecks checks_;
 };
 
-TEST_F(InboundChecksTest, ASessionThatNeedsNoCheckHasNoChain) {
+TEST_F(InboundChecksTest, WithoutChecksOnlyDataWaitsForTheNameAndIsNeverRefused) {
   Start();
-  EXPECT_EQ(Open(), nullptr);
+  const std::unique_ptr<smtp::SessionCheck> chain = Open();
+  EXPECT_FALSE(Waits(*chain, smtp::CheckStage::kConnect));
+  EXPECT_FALSE(Waits(*chain, smtp::CheckStage::kRcpt));
+  EXPECT_TRUE(Waits(*chain, smtp::CheckStage::kData));
+  const CheckQuestion answered = Ask(*chain, smtp::CheckStage::kData);
+  EXPECT_FALSE(answered.reply);
+  EXPECT_EQ(answered.client.reverse_name, "");
+}
+
+TEST_F(InboundChecksTest, AFailedLookupIsRememberedBriefly) {
+  Start();
+  Ask(*Open(), smtp::CheckStage::kData);
+  EXPECT_FALSE(Waits(*Open(), smtp::CheckStage::kData));
+  clock_.Advance(ClientNames::kFailureRememberedFor);
+  EXPECT_TRUE(Waits(*Open(), smtp::CheckStage::kData));
+}
+
+TEST_F(InboundChecksTest, AClientThatConnectedDuringStartupHasItsNameLookedUp) {
+  const std::unique_ptr<smtp::SessionCheck> early = Open();
+  Start();
+  Ask(*early, smtp::CheckStage::kMail);
+  EXPECT_FALSE(Waits(*Open(), smtp::CheckStage::kData)) << "its result is not remembered";
 }
 
 TEST_F(InboundChecksTest, AsksInOrderUntilOneReplies) {

@@ -6,7 +6,7 @@ InboundServices::InboundServices(InboundChecks& checks, const Blocklists::Parts&
     : access_(parts.policy, parts.registry, parts.executor, parts.make_resolver),
       blocklists_(parts),
       sender_spf_(parts.policy, parts.executor, parts.make_resolver),
-      client_names_(parts.executor, parts.make_resolver) {
+      client_names_(parts.clock, parts.executor, parts.make_resolver) {
   checks.Set(InboundChecks::kAccess, &access_);
   checks.Set(InboundChecks::kBlocklists, &blocklists_);
   checks.Set(InboundChecks::kSenderSpf, &sender_spf_);

@@ -6,8 +6,8 @@
 
 #include "node/inbound/checks/access_checks.h"
 #include "node/inbound/checks/blocklists.h"
+#include "node/inbound/checks/client_names.h"
 #include "node/inbound/checks/inbound_checks.h"
-#include "node/inbound/checks/inbound_dns.h"
 #include "node/inbound/checks/sender_spf.h"
 
 namespace holdfast::node {
@@ -20,7 +20,7 @@ class InboundServices {
   AccessChecks access_;
   Blocklists blocklists_;
   SenderSpf sender_spf_;
-  InboundDns client_names_;
+  ClientNames client_names_;
 };
 
 }  // namespace holdfast::node

@@ -51,7 +51,7 @@ def matches(node, check, result):
 
 def nothing_is_checked_by_default(world):
     ask(world.node, OK, NAMELESS, "pc", "a@nowhere.test")
-    expect_equal({reverse(NAMELESS), "nowhere.test"} & set(world.dns.asked()), set(), "lookups")
+    expect_equal({"pc", "nowhere.test"} & set(world.dns.asked()), set(), "lookups")
 
 
 def recording_refuses_nothing(world):
