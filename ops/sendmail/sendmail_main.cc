@@ -1,6 +1,8 @@
 // /usr/sbin/sendmail, mailq and newaliases. It runs without privileges as the calling user, builds
 // a message from its input and passes it to the spooler (spooler.h).
+#include <fcntl.h>
 #include <sys/random.h>
+#include <sys/wait.h>
 #include <sysexits.h>
 #include <syslog.h>
 #include <unistd.h>
@@ -17,6 +19,7 @@
 #include <string_view>
 #include <vector>
 
+#include "ops/sendmail/mailq_format.h"
 #include "ops/sendmail/message_builder.h"
 #include "ops/sendmail/options.h"
 #include "ops/sendmail/smtp_dialogue.h"
@@ -197,23 +200,71 @@ int SpeakSmtp() {
   return EX_OK;
 }
 
+// Prints the relay's queue as `holdfast` lists it, and returns that command's exit code.
+int ListRelay(const std::string& socket, MailqListing& listing) {
+  std::array<int, 2> ends{};
+  const pid_t child = pipe2(ends.data(), O_CLOEXEC) == 0 ? fork() : -1;
+  if (child < 0) return Fail(EX_OSERR, std::string("cannot run holdfast: ") + std::strerror(errno));
+  if (child == 0) {
+    dup2(ends[1], STDOUT_FILENO);
+    execlp("holdfast", "holdfast", "--socket", socket.c_str(), "queue", "list", "--format",
+           "postfix", nullptr);
+    _exit(Fail(EX_UNAVAILABLE, std::string("cannot run holdfast: ") + std::strerror(errno)));
+  }
+  close(ends[1]);
+  std::vector<char> block(kBlockBytes);
+  std::string unprinted;
+  while (true) {
+    const ssize_t got = read(ends[0], block.data(), block.size());
+    if (got < 0 && errno == EINTR) continue;
+    if (got <= 0) break;
+    unprinted.append(block.data(), static_cast<size_t>(got));
+    const size_t whole = unprinted.rfind('\n') + 1;  // 0 if there is no whole line.
+    std::fputs(listing.Add(std::string_view(unprinted).substr(0, whole)).c_str(), stdout);
+    unprinted.erase(0, whole);
+  }
+  close(ends[0]);
+  int status = 0;
+  return waitpid(child, &status, 0) == child && WIFEXITED(status) ? WEXITSTATUS(status)
+                                                                  : EX_SOFTWARE;
+}
+
+// The last line is either the total of the whole queue, or the reason why there is none.
 int ListWaiting() {
+  std::signal(SIGCHLD, SIG_DFL);  // If the caller ignores it, waitpid() fails.
   CallerFacts facts;
-  const std::unique_ptr<SpoolConnection> connection = Open(facts);
+  std::unique_ptr<SpoolConnection> connection = Open(facts);
   const bool asked = connection != nullptr && connection->Send(Tag::kList, "");
   const std::optional<SubmitResult> answer = asked ? ReadAnswer(*connection) : std::nullopt;
   if (!answer) return Fail(EX_TEMPFAIL, SpoolerUnreachable());
-  std::fputs(answer->text.c_str(), stdout);
-  const char* const other = std::getenv("HOLDFAST_SOCKET");
-  const char* const socket = other != nullptr ? other : kNodeSocket;
+  connection.reset();
+  const auto spool = static_cast<Listed>(answer->code);
+  // The spool comes first, so that a message which moves to the relay meanwhile is not missed.
+  MailqListing listing;
+  std::fputs(listing.Add(answer->text).c_str(), stdout);
   std::fflush(stdout);
-  if (access(socket, R_OK | W_OK) == 0) {
-    execlp("holdfast", "holdfast", "--socket", socket, "queue", "list", nullptr);
+
+  const char* const other = std::getenv("HOLDFAST_SOCKET");
+  const std::string socket = other != nullptr ? other : kNodeSocket;
+  int code = EX_OK;
+  std::string incomplete;
+  if (access(socket.c_str(), R_OK | W_OK) == 0) {
+    code = ListRelay(socket, listing);
+    if (code != EX_OK || !listing.saw_total())
+      incomplete = "the relay's queue could not be read in full";
+  } else if (spool != Listed::kSpoolOfRemoteRelay ||
+             access(socket.substr(0, socket.rfind('/')).c_str(), F_OK) == 0) {
+    incomplete = "no node is running at " + socket + "; on another node, run: holdfast queue list";
   }
-  std::puts(errno == EACCES ? "Only root can list the relay's queue: sudo mailq"
-                            : "No relay runs here. To list the relay's queue, run on a node: "
-                              "holdfast queue list");
-  return EX_OK;
+  if (spool == Listed::kPart) {
+    incomplete = geteuid() == 0
+                     ? "the spooler is outdated; run: systemctl restart holdfast-sendmail"
+                     : "only root can list all mail; run: sudo mailq";
+  }
+  std::fputs(incomplete.empty() ? listing.Total().c_str()
+                                : ("The list is incomplete: " + incomplete + "\n").c_str(),
+             stdout);
+  return code;
 }
 
 int Run(const std::string& name, const std::vector<std::string>& arguments) {

@@ -42,6 +42,14 @@ enum class Tag : char {
   kConnection = 'n',  // A descriptor comes with it.
 };
 
+// What the answer to kList covers. It stands in place of the exit code, before the entries in the
+// format of mailq_format.h.
+enum class Listed {
+  kPart = 0,  // The caller's own mail. A spooler of 0.6.0 always answers this.
+  kSpool = 1,
+  kSpoolOfRemoteRelay = 2,  // All of it, and the settings name the nodes.
+};
+
 struct FieldHead {
   Tag tag = Tag::kDone;
   uint64_t bytes = 0;

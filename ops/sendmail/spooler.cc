@@ -20,6 +20,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "ops/sendmail/envelope_options.h"
+#include "ops/sendmail/mailq_format.h"
 #include "ops/sendmail/notice.h"
 #include "smtp/protocol/address.h"
 
@@ -222,10 +223,7 @@ void Spooler::Attend(uint32_t uid, int socket) {
     }
     const std::optional<std::string> value = connection.ReadValue(*head, kAddressBytesMax);
     if (!value || HasControls(*value)) return;
-    if (head->tag == Tag::kList) {
-      (void)connection.Send(Tag::kDone, "0 " + List(uid));
-      return;
-    }
+    if (head->tag == Tag::kList) return Answer(connection, List(uid));
     if (head->tag == Tag::kConnect) {
       const int node = ConnectToNode(target_, options_.first_attempt.connect_seconds);
       if (node < 0) return;
@@ -392,19 +390,20 @@ Spooler::Reply Spooler::Keep(const Request& request, Draft& draft,
   return {EX_OK, "spooled on this machine: " + why};
 }
 
-std::string Spooler::List(uint32_t uid) {
+Spooler::Reply Spooler::List(uint32_t uid) {
+  Listed listed = target_.is_here ? Listed::kSpool : Listed::kSpoolOfRemoteRelay;
+  if (uid != 0) listed = Listed::kPart;
   std::string text;
-  size_t count = 0;
   for (const std::string& key : outbox_.Keys()) {
     const absl::StatusOr<WaitingMail> mail = outbox_.Read(key);
     if (!mail.ok() || (uid != 0 && mail->uid() != uid)) continue;
-    ++count;
-    text += format("{}  {}  uid {}  {} bytes\n  from {}\n  to {}\n  {}\n", key,
-                   MailDate(mail->handed_in()), mail->uid(), mail->text_bytes(),
-                   mail->sender().empty() ? "<>" : mail->sender(),
-                   absl::StrJoin(mail->recipients(), " "), mail->last_answer());
+    MailqEntry entry{key, mail->text_bytes(), mail->handed_in(), mail->sender(), {}};
+    for (const std::string& recipient : mail->recipients()) {
+      entry.recipients.push_back({recipient, "spooled on this machine: " + mail->last_answer()});
+    }
+    text += MailqText(entry);
   }
-  return text + format("Waiting on this machine for the relay: {}\n", count);
+  return {static_cast<int>(listed), text};
 }
 
 // --- spooled mail ---

@@ -94,7 +94,7 @@ class Spooler {
   Reply Settle(const Request& request, Draft& draft, const HandedOver& result);
   Reply Keep(const Request& request, Draft& draft, std::vector<std::string> recipients,
              const std::string& why);
-  std::string List(uint32_t uid);
+  Reply List(uint32_t uid);
 
   void OfferWaiting();
   // Returns whether the spool is now empty.

@@ -189,11 +189,22 @@ TEST_F(CliTest, QueueListShowsTheMessages) {
   EXPECT_EQ(ran.code, 0) << ran.err;
   EXPECT_EQ(ran.out,
             "ID                STATE     ACCEPTED                 SIZE  OPEN  SENDER       "
-            "DESTINATION  LAST STATUS\n"
+            "RECIPIENT    DESTINATION  LAST STATUS\n"
             "01AAAAAAAAAAAA10  deferred  2026-01-02 03:04:05Z  2.0 KiB   1/1  a@a.example  "
-            "b.example    451 4.7.1 try later\n"
+            "x@b.example  b.example    451 4.7.1 try later\n"
             "01AAAAAAAAAAAA11  deferred  2026-01-02 03:04:05Z  2.0 KiB   1/1  <>           "
-            "c.example    451 4.7.1 try later\n");
+            "y@c.example  c.example    451 4.7.1 try later\n");
+}
+
+TEST_F(CliTest, PostfixFormatHasRecipientsOfANodeThatDoesNotListThem) {
+  AddMessages(2);
+  const Ran ran = Run({"queue", "list", "--format", "postfix"});
+  EXPECT_NE(ran.out.find("(451 4.7.1 try later)\n" + std::string(47, ' ') +
+                         "y@c.example\n\n-- 4 Kbytes in 2 Requests.\n"),
+            std::string::npos)
+      << ran.out;
+  EXPECT_EQ(Run({"queue", "list", "--format", "postfix", "--state", "held"}).out, "");
+  EXPECT_EQ(Run({"queue", "list", "--format", "postfix", "--limit", "1"}).code, 2);
 }
 
 TEST_F(CliTest, QueueListFiltersAndSaysWhenThereIsMore) {

@@ -168,6 +168,23 @@ void FillEntry(const queue::MessageView& view, GroupId group, const AttemptMaker
   entry->set_recipient(FirstPendingRecipient(view));
 }
 
+void FillPending(const queue::MessageView& view, size_t* bytes_left, admin::QueueEntry* entry) {
+  const auto& addresses = view.row.envelope().recipients();
+  size_t bytes = 0;
+  for (const queue::UnitView& unit : view.units) {
+    for (const queue::rows::RecipientRow& one : unit.row.recipients()) {
+      const int index = static_cast<int>(one.recipient());
+      if (one.end() != queue::rows::RecipientRow::OPEN || index >= addresses.size()) continue;
+      admin::RecipientStatus& out = *entry->add_pending();
+      out.set_address(addresses[index].address());
+      out.set_last_status(StatusText(one));
+      bytes += out.ByteSizeLong();
+      if (bytes > *bytes_left) return entry->clear_pending();
+    }
+  }
+  *bytes_left -= bytes;
+}
+
 void FillShow(const queue::MessageView& view, GroupId group, const AttemptMakers& makers,
               const PolicySnapshot& policy, admin::QueueShowResponse* response) {
   admin::QueueEntry& entry = *response->mutable_message();

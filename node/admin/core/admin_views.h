@@ -16,6 +16,8 @@ queue::MessageState StateOf(admin::MessageState state);
 queue::QueueFilter FilterOf(const admin::QueueFilter& filter, const PolicySettings& policy);
 void FillEntry(const queue::MessageView& view, GroupId group, const AttemptMakers& makers,
                admin::QueueEntry* entry);
+// Fills QueueEntry.pending if that takes at most `*bytes_left`, which it reduces.
+void FillPending(const queue::MessageView& view, size_t* bytes_left, admin::QueueEntry* entry);
 void FillShow(const queue::MessageView& view, GroupId group, const AttemptMakers& makers,
               const PolicySnapshot& policy, admin::QueueShowResponse* response);
 void SetTimestamp(absl::Time time, google::protobuf::Timestamp* out);

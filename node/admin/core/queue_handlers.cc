@@ -18,6 +18,8 @@ namespace holdfast::node {
 namespace {
 
 constexpr size_t kListRowsMax = 20'000;
+// Of the recipients in one page. gRPC clients accept 4 MiB by default.
+constexpr size_t kPendingBytesMax = 1 << 20;
 // Of a call's time, for its answer.
 constexpr absl::Duration kSummaryReserve = absl::Milliseconds(500);
 // How long questions wait for rows of groups that others lead.
@@ -126,11 +128,13 @@ absl::Status QueueHandlers::ListUnchecked(const AdminCall& call,
 
 void QueueHandlers::AddEntries(const AdminCall& call, GroupId group, const AttemptMakers& makers,
                                std::span<const queue::MessageView> messages,
+                               size_t* pending_bytes_left,
                                admin::QueueListResponse* response) const {
   const MessageWaits waits = WaitsOf(call, group, messages);
   for (const queue::MessageView& view : messages) {
     admin::QueueEntry& entry = *response->add_messages();
     FillEntry(view, group, makers, &entry);
+    if (*pending_bytes_left > 0) FillPending(view, pending_bytes_left, &entry);
     TellWait(view, waits, parts_.clock.Now(), &entry);
   }
 }
@@ -140,6 +144,7 @@ absl::Status QueueHandlers::ListOldestFirst(const AdminCall& call,
                                             admin::QueueListResponse* response) const {
   constexpr size_t kMergedRowsMax = 5000;
   const size_t page_size = std::max<size_t>(request.page_size(), 1);
+  size_t pending_bytes_left = request.with_recipients() ? kPendingBytesMax : 0;
   const queue::QueueFilter filter = FilterOf(request.filter(), parts_.policy.Current()->settings());
   const AttemptMakers makers = parts_.Makers();
   std::vector<std::unique_ptr<raft::StateReader>> states;
@@ -160,7 +165,7 @@ absl::Status QueueHandlers::ListOldestFirst(const AdminCall& call,
     for (uint32_t i = 0; i < page.messages.size(); ++i) {
       KeepSelected(request.filter(), *parts_.policy.Current(), parts_.clock.Now(),
                    &page.messages[i]);
-      AddEntries(call, GroupId{i + 1}, makers, page.messages[i], response);
+      AddEntries(call, GroupId{i + 1}, makers, page.messages[i], &pending_bytes_left, response);
     }
     token = page.next_page_token;
   } while (!token.empty() && static_cast<size_t>(entries.size()) < page_size &&
@@ -175,6 +180,7 @@ absl::Status QueueHandlers::ListByGroup(const AdminCall& call,
                                         admin::QueueListResponse* response) const {
   HOLDFAST_ASSIGN_OR_RETURN(QueuePosition position, QueuePosition::Parse(request.page_token()));
   const size_t page_size = std::max<size_t>(request.page_size(), 1);
+  size_t pending_bytes_left = request.with_recipients() ? kPendingBytesMax : 0;
   const queue::QueueFilter filter = FilterOf(request.filter(), parts_.policy.Current()->settings());
   const AttemptMakers makers = parts_.Makers();
   while (position.group <= parts_.queues.size()) {
@@ -187,7 +193,7 @@ absl::Status QueueHandlers::ListByGroup(const AdminCall& call,
                             page_size - static_cast<size_t>(response->messages_size()),
                             position.token, kListRowsMax, makers.Runs(group)));
     KeepSelected(request.filter(), *parts_.policy.Current(), parts_.clock.Now(), &page.messages);
-    AddEntries(call, group, makers, page.messages, response);
+    AddEntries(call, group, makers, page.messages, &pending_bytes_left, response);
     position.token = page.next_page_token;
     if (position.token.empty()) ++position.group;
     const bool full = static_cast<size_t>(response->messages_size()) >= page_size;

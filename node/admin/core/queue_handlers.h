@@ -65,7 +65,7 @@ class QueueHandlers {
   absl::Status ListOldestFirst(const AdminCall& call, const admin::QueueListRequest& request,
                                admin::QueueListResponse* response) const;
   void AddEntries(const AdminCall& call, GroupId group, const AttemptMakers& makers,
-                  std::span<const queue::MessageView> messages,
+                  std::span<const queue::MessageView> messages, size_t* pending_bytes_left,
                   admin::QueueListResponse* response) const;
   // What holds up these messages of a group, as far as this node knows.
   MessageWaits WaitsOf(const AdminCall& call, GroupId group,

@@ -10,6 +10,7 @@
 #include "ops/cli/commands/commands.h"
 #include "ops/cli/commands/kept.h"
 #include "ops/cli/commands/mailing.h"
+#include "ops/cli/commands/queue_mailq.h"
 #include "ops/cli/core/confirmation.h"
 #include "ops/cli/core/session.h"
 #include "ops/cli/core/time_span.h"
@@ -174,10 +175,16 @@ void AddSummary(CLI::App* queue, Session& session) {
 
 // ---- list and show -----------------------------------------------------------------------------
 
+// The first pending recipient, and the number of the others.
+std::string RecipientCell(const admin::QueueEntry& entry) {
+  const std::string first = CellText(entry.recipient(), kColumnCharactersMax);
+  return entry.recipients_open() > 1 ? format("{} +{}", first, entry.recipients_open() - 1) : first;
+}
+
 void PrintList(const admin::QueueListResponse& page, std::ostream& out) {
   std::vector<Column> columns = {
-      {"ID"},     {"STATE"},       {"ACCEPTED"},   {"SIZE", Align::kRight}, {"OPEN", Align::kRight},
-      {"SENDER"}, {"DESTINATION"}, {"LAST STATUS"}};
+      {"ID"},     {"STATE"},     {"ACCEPTED"},    {"SIZE", Align::kRight}, {"OPEN", Align::kRight},
+      {"SENDER"}, {"RECIPIENT"}, {"DESTINATION"}, {"LAST STATUS"}};
   const auto reason_of = [](const admin::QueueEntry& entry) {
     return entry.state_reason().empty() ? entry.held_reason() : entry.state_reason();
   };
@@ -195,6 +202,7 @@ void PrintList(const admin::QueueListResponse& page, std::ostream& out) {
                                       BytesText(entry.bytes()),
                                       format("{}/{}", entry.recipients_open(), entry.recipients()),
                                       CellText(SenderText(entry.sender()), kColumnCharactersMax),
+                                      RecipientCell(entry),
                                       CellText(entry.destination(), kColumnCharactersMax),
                                       CellText(entry.last_status(), kColumnCharactersMax)};
     if (reasons) cells.push_back(ReasonText(reason_of(entry)));
@@ -243,19 +251,33 @@ void AddList(CLI::App* queue, Session& session) {
   const auto choice = std::make_shared<Choice>();
   const auto limit = std::make_shared<uint64_t>(100);
   choice->AddOptions(verb);
-  verb->add_option("--limit", *limit, "number of messages to show; 0 for all")
-      ->capture_default_str();
+  CLI::Option* const limited =
+      verb->add_option("--limit", *limit, "number of messages to show; 0 for all")
+          ->capture_default_str();
+  const auto layout = std::make_shared<std::string>();
+  verb->add_option("--format", *layout,
+                   "the format of Postfix's mailq, with all pending recipients")
+      ->check(CLI::IsMember({"postfix"}))
+      ->excludes(limited);
   verb->footer(
       "Messages are listed oldest first, with subjects if the policy has keep_subjects.\n"
+      "RECIPIENT is the first pending recipient, followed by the number of the others.\n"
+      "--format postfix has no limit, and ends with a total only if it lists the whole queue.\n"
       "With --output json each line is one page of at most 1000 messages.\n"
       "Examples:\n"
       "  holdfast queue list\n"
       "  holdfast queue list --destination example.com --state deferred --older-than 4h");
-  session.OnRun(verb, [&session, choice, limit] {
+  session.OnRun(verb, [&session, choice, limit, layout] {
+    if (!layout->empty() && session.json()) {
+      throw CLI::ValidationError("--format", "cannot be combined with JSON output");
+    }
     admin::QueueListRequest request;
     request.set_oldest_first(true);
     *request.mutable_filter() = choice->filter;
-    if (NodeSupports(choice->filter, session)) RunList(session, std::move(request), *limit);
+    if (NodeSupports(choice->filter, session)) {
+      layout->empty() ? RunList(session, std::move(request), *limit)
+                      : ListLikePostfix(std::move(request), session);
+    }
     NoteMailingsOf(choice->filter.user(), session);
   });
 }

@@ -201,9 +201,9 @@ def waits_while_the_node_is_down(at: World) -> None:
     cron_way("while-down-1")
     run("/usr/sbin/sendmail", "-i", "jane@shop.example", text="while-down-2\n", user=WEB.pw_uid)
     expect_equal(len(at.spooler.waiting()), 2, "what waits")
-    expect("for the relay: 2" in run("mailq"), "root sees all")
+    expect_equal(run("mailq").count("spooled on this machine"), 2, "what root sees")
     said = run("mailq", user=WEB.pw_uid, environment={"HOLDFAST_SOCKET": str(node.socket)})
-    expect("for the relay: 1" in said and "jane@shop.example" in said and "root" in said.splitlines()[-1], said)
+    expect(said.count("spooled on") == 1 and "jane@shop.example" in said and "root" in said.splitlines()[-1], said)
     # The machine crashes.
     at.spooler.end(signal.SIGKILL)
     at.spooler.start()
@@ -320,6 +320,7 @@ def prepare_machine() -> None:
         os.makedirs(f"/run{place}")
         for name in names:
             shutil.copy(harness.find_binary("ops/sendmail/sendmail"), f"/run{place}/{name}")
+        os.symlink(harness.find_binary("ops/cli/holdfast"), f"/run{place}/holdfast")  # For mailq.
         mount("-t", "overlay", "overlay", "-o", f"lowerdir=/run{place}:{place}", place)
 
 

@@ -214,7 +214,7 @@ class Installed:
                     must(self.tree.run("sh", "-c", "echo Hello. | sendmail you@example.org"))
                     wait_until(lambda: any(b"Hello." in record.content for record in sink.records()), SECONDS,
                                "a message by sendmail")
-                    expect("for the relay: 0" in must(self.tree.run("mailq")), "mailq")
+                    wait_until(lambda: "Mail queue is empty" in must(self.tree.run("mailq")), SECONDS, "mailq")
 
     def another_mail_server_takes_sendmails_place(self) -> None:
         sendmail_package.replace(self.tree)

@@ -62,6 +62,7 @@ void FakeAdmin::AddMessage(const std::string& queue_id, const std::string& sende
   entry->set_sender(sender);
   entry->set_recipients(1);
   entry->set_recipients_open(1);
+  entry->set_recipient(recipient);
   entry->set_destination(DomainOf(recipient));
   entry->set_last_status("451 4.7.1 try later");
   entry->set_group(1);
