@@ -1,9 +1,9 @@
 #include "node/history_services.h"
 
 #include <algorithm>
-#include <functional>
 
 #include "node/admin/overview/figure_copier.h"
+#include "node/admin/overview/rejection_series.h"
 #include "node/common/guarded_clock.h"
 #include "node/config/memory_budgets.h"
 #include "node/runtime/store/node_store.h"
@@ -51,8 +51,16 @@ void HistoryServices::StartRejections(const NodeSettings& settings, PeerRoom& pe
     options.disk_reserve_bytes = settings.storage.disk_reserve_bytes;
     rejections_ = std::make_unique<RejectionLog>(
         RejectionLog::Parts{peers, clock, settings.node_id}, options);
-    on_rejection_ = std::bind_front(&RejectionLog::Add, rejections_.get());
   }
+  on_rejection_ = [this, &clock](const smtp::ClientFacts& client, const smtp::Rejection& rejection,
+                                 const smtp::Reply& reply) {
+    if (rejections_ != nullptr) rejections_->Add(client, rejection, reply);
+    if (!RefusesMail(rejection, reply)) return;
+    statistics_->rejections().Count(
+        clock.Now(), smtp::kRefusalReasonNames.at(static_cast<size_t>(reply.reason())),
+        reply.temporary());
+  };
+  ServeRejectionCounts(statistics_->rejections(), peers.gate());
   peers.gate().Serve(peer_call::Request::kRejections,
                      [this](NodeId, const peer_call::Request& request, const PeerAnswer& reply) {
                        if (rejections_ == nullptr)

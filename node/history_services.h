@@ -31,9 +31,7 @@ class HistoryServices {
 
   History* history() const { return history_.get(); }             // Null if disabled.
   RejectionLog* rejections() const { return rejections_.get(); }  // Null if disabled.
-  const SessionLog::RejectionListener* rejection_listener() const {
-    return rejections_ == nullptr ? nullptr : &on_rejection_;
-  }
+  const SessionLog::RejectionListener* rejection_listener() const { return &on_rejection_; }
   TrafficStats& statistics() const { return *statistics_; }
   AppliedListener* listener() const { return applied_.get(); }
 

@@ -118,7 +118,7 @@ absl::StatusOr<Reply> ParseMilterReply(std::string_view text) {
     }
     if (!enhanced || enhanced->class_digit != *code / 100) enhanced = {*code / 100, 7, 1};
     reply = Reply(*code, *enhanced,
-                  *code < 500 ? RefusalReason::kFilterDeferred : RefusalReason::kNotAllowed, line);
+                  *code < 500 ? RefusalReason::kFilterDeferred : RefusalReason::kFilter, line);
   } while (!rest.empty() && reply->lines().size() < kMilterReplyLinesMax);
   return *std::move(reply);
 }

@@ -248,7 +248,7 @@ absl::Status MilterCore::OnVerdict(const MilterPacket& packet) {
       break;
     case 'r':
       verdict_ = {Kind::kRefuse,
-                  Reply(550, {5, 7, 1}, RefusalReason::kNotAllowed, "Rejected by a mail filter")};
+                  Reply(550, {5, 7, 1}, RefusalReason::kFilter, "Rejected by a mail filter")};
       break;
     case 't':
       verdict_ = {Kind::kRefuse, Reply(451, {4, 7, 1}, RefusalReason::kFilterDeferred,

@@ -1,6 +1,7 @@
 // smtp/protocol/refusal_reason.h
 // Why a client's connection, command or message was refused. The code that refuses puts it into its
-// Reply. The names are label values of holdfast_refused_total: add to them, and never rename one.
+// Reply. The names are stored in statistics, and are label values of holdfast_refused_total: add to
+// them, and never rename one.
 // Threads: values.
 #pragma once
 
@@ -17,7 +18,7 @@ enum class RefusalReason {
   kFailed,            // The commit failed, timed out or has an unknown outcome.
   kLimits,            // A limit on connections, errors or recipients, or a suspended user.
   kUnknownRecipient,  // Not in the relay domain's recipient list.
-  kNotAllowed,        // Relaying denied, sender not allowed, or authentication required.
+  kNotAllowed,        // Sender or client not allowed, or authentication required.
   kBadLogin,
   kTooLarge,
   kContent,  // Invalid bytes in the message.
@@ -28,12 +29,29 @@ enum class RefusalReason {
   kQuota,           // Too much mail is queued for a hosted domain.
   kFilterDeferred,  // A milter has deferred the mail, or is unavailable.
   kOther,
+  // Kinds of kNotAllowed that only the statistics tell apart.
+  kRelayDenied,
+  kBlocklist,
+  kInboundCheck,
+  kFilter,
+  kRule,
 };
 
-inline constexpr std::array<std::string_view, 17> kRefusalReasonNames = {
-    "no_room",     "no_majority", "not_ready", "failed",          "limits", "unknown_recipient",
-    "not_allowed", "bad_login",   "too_large", "content",         "loop",   "silent",
-    "syntax",      "unverified",  "quota",     "filter_deferred", "other"};
-static_assert(kRefusalReasonNames.size() == static_cast<size_t>(RefusalReason::kOther) + 1);
+inline constexpr std::array<std::string_view, 22> kRefusalReasonNames = {
+    "no_room",     "no_majority",
+    "not_ready",   "failed",
+    "limits",      "unknown_recipient",
+    "not_allowed", "bad_login",
+    "too_large",   "content",
+    "loop",        "silent",
+    "syntax",      "unverified",
+    "quota",       "filter_deferred",
+    "other",       "relay_denied",
+    "blocklist",   "inbound_check",
+    "filter",      "rule"};
+static_assert(kRefusalReasonNames.size() == static_cast<size_t>(RefusalReason::kRule) + 1);
+
+// The metric has only the first reasons, and counts the others as kNotAllowed.
+inline constexpr size_t kMetricReasons = static_cast<size_t>(RefusalReason::kOther) + 1;
 
 }  // namespace holdfast::smtp

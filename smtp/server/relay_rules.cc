@@ -25,8 +25,8 @@ bool IsMailerDaemon(std::string_view local_part) {  // Notices come from there (
 }  // namespace
 
 Reply RelayingDenied(bool defers) {
-  if (defers) return Reply(454, {4, 7, 1}, RefusalReason::kNotAllowed, "Relaying denied");
-  return Reply(550, {5, 7, 1}, RefusalReason::kNotAllowed, "Relaying denied");
+  if (defers) return Reply(454, {4, 7, 1}, RefusalReason::kRelayDenied, "Relaying denied");
+  return Reply(550, {5, 7, 1}, RefusalReason::kRelayDenied, "Relaying denied");
 }
 
 Reply UnknownRecipientReply(bool defers) {

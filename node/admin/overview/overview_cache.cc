@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/overview/figure_copier.h"
+#include "node/admin/overview/rejection_series.h"
 #include "node/admin/overview/series_query.h"
 #include "node/http/monitor/admin_json.h"
 #include "node/replication/groups/answered_changes.h"
@@ -191,9 +192,13 @@ absl::StatusOr<admin::OverviewResponse> OverviewCache::Look(uint32_t destination
 
 absl::Status OverviewCache::Series(const admin::SeriesRequest& request,
                                    admin::SeriesResponse* response) const {
-  return parts_.figures.Ask([&](const MailFigures& figures) {
+  absl::Status status = parts_.figures.Ask([&](const MailFigures& figures) {
     return QuerySeries(figures.series(), request, clock_.Now(), response);
   });
+  if (status.ok() && request.with_rejections()) {
+    AskForRejections(parts_.maker, parts_.figures.rejections(), response);
+  }
+  return status;
 }
 
 std::string OverviewCache::Json() {

@@ -113,6 +113,9 @@ absl::Status CheckSeriesRequest(const admin::SeriesRequest& request) {
       (request.has_name() && request.by() == admin::SeriesRequest::BY_UNSET)) {
     return absl::InvalidArgumentError("`by` must be DESTINATION, USER or STREAM");
   }
+  if (request.with_rejections() && request.by() != admin::SeriesRequest::BY_UNSET) {
+    return absl::InvalidArgumentError("`with_rejections` cannot be combined with `by`");
+  }
   if (request.rows_max() <= kSeriesRowsMax) return absl::OkStatus();
   return MakeStatus(absl::StatusCode::kInvalidArgument, "rows_max is at most {}", kSeriesRowsMax);
 }

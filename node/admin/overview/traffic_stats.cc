@@ -81,6 +81,7 @@ void TrafficStats::Load(const std::string& path, const Marks& applied) {
     Log(LogLevel::kWarn, "figures_begun_anew",
         {{"path", path}, {"reason", text.ok() ? "damaged" : Message(text.status())}});
   }
+  if (readable && saved.has_rejections()) rejections_.Load(saved.rejections());
   MutexLock lock(mutex_);
   for (const auto& [group, last] : applied) {
     looked_[group] = last;
@@ -120,6 +121,7 @@ void TrafficStats::Save() {
     if (!recalled_ && std::ranges::any_of(before_, is_uncounted)) return;
     SaveTo(&saved);
   }
+  rejections_.Save(saved.mutable_rejections());
   const absl::Status written = WriteDurably(path_, saved.SerializeAsString());
   if (!written.ok()) {
     Log(LogLevel::kWarn, "figures_not_saved", {{"path", path_}, {"reason", Message(written)}});

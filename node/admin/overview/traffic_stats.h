@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/mutex.h"
 #include "node/admin/overview/mail_figures.h"
+#include "node/admin/overview/rejection_counts.h"
 #include "node/runtime/dispatch/applied_batch.h"
 #include "node/runtime/history/history.h"
 
@@ -49,6 +50,8 @@ class TrafficStats final : public AppliedOnlooker {
   }
   void CountApart(const std::vector<std::string>& destinations);
   void NoteQueued(uint64_t messages);
+  // They share the file, but are neither restored from history nor copied from peers.
+  RejectionCounts& rejections() { return rejections_; }
 
   // Call once after startup. `history`: null if there is none.
   void Recall(const History* history);
@@ -94,6 +97,7 @@ class TrafficStats final : public AppliedOnlooker {
   const std::string path_;
   const Clock& clock_;
   const absl::Time started_;
+  RejectionCounts rejections_{started_};
   std::map<GroupId, Before> before_;  // Never changes once it is made.
   mutable Mutex mutex_;
   MailFigures figures_ ABSL_GUARDED_BY(mutex_);

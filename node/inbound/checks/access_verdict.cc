@@ -173,7 +173,7 @@ smtp::Reply AccessRefusal(const AccessCheck& check, const AccessCause& cause) {
   if (cause.dns_failed) code = 451;
   const std::string& text = cause.dns_failed || check.text.empty() ? cause.text : check.text;
   return smtp::Reply(code, {code / 100, cause.subject, cause.detail},
-                     smtp::RefusalReason::kNotAllowed, format("{} (check {})", text, check.name));
+                     smtp::RefusalReason::kInboundCheck, format("{} (check {})", text, check.name));
 }
 
 }  // namespace

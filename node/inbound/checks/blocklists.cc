@@ -63,11 +63,11 @@ class BlocklistCheck final : public smtp::SessionCheck {
     for (const BlocklistLookup& lookup : lookups_) {
       co_await lookup.answer->Wait();
       if (lookup.answer->value() != BlocklistAnswer::kListed) continue;
-      question.reply = smtp::Reply(554, {5, 7, 1}, smtp::RefusalReason::kNotAllowed,
+      question.reply = smtp::Reply(554, {5, 7, 1}, smtp::RefusalReason::kBlocklist,
                                    format("Client address {} is listed in the DNS blocklist {}",
                                           question.client.address.ToLiteral(), lookup.name));
       if (question.from_blocklists == smtp::Exemption::kUnknown) {
-        question.reply = smtp::Reply(451, {4, 4, 3}, smtp::RefusalReason::kNotAllowed,
+        question.reply = smtp::Reply(451, {4, 4, 3}, smtp::RefusalReason::kBlocklist,
                                      "The DNS lookup of the client's name failed");
       }
       question.decided_by = format("blocklist {}", lookup.name);

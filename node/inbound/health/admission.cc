@@ -222,8 +222,7 @@ void Admission::Readdress(const Rules& rules, const smtp::ClientFacts& client,
       MatchingRules(policy.settings(), RuleClientOf(client), sender).ForRecipient(recipient);
   if (actions.rejection && decision->redirect) return;  // The postmaster: RFC 5321 4.5.1.
   if (actions.rejection)
-    decision->refusal =
-        smtp::Reply(550, {5, 7, 1}, smtp::RefusalReason::kNotAllowed, *actions.rejection);
+    decision->refusal = smtp::Reply(550, {5, 7, 1}, smtp::RefusalReason::kRule, *actions.rejection);
   decision->rules = NamesOf(actions.rules);
   const auto resolve = [&](const smtp::Path& to) {
     return rules.relay.OnRcpt(client, {to, {}}).redirect.value_or(accounts.Resolve(policy, to));

@@ -48,6 +48,7 @@ void SessionLog::CountRefused(const smtp::Reply& reply) {
   smtp::RefusalReason reason = reply.reason();
   if (reason == smtp::RefusalReason::kNotReady && !leaders_.AnyHasLeader())
     reason = smtp::RefusalReason::kNoMajority;
+  if (static_cast<size_t>(reason) >= refused_.size()) reason = smtp::RefusalReason::kNotAllowed;
   refused_.at(static_cast<size_t>(reason))->Increment();
 }
 

@@ -52,7 +52,7 @@ class SessionLog final : public smtp::SessionObserver {
 
   NodeMetrics& metrics_;
   const LeaderTable& leaders_;
-  std::array<Counter*, smtp::kRefusalReasonNames.size()> refused_;  // By RefusalReason.
+  std::array<Counter*, smtp::kMetricReasons> refused_;  // By RefusalReason.
   std::atomic<SenderRateLimiter*> rates_{nullptr};
   std::atomic<const RejectionListener*> rejections_{nullptr};
   const Clock& clock_;

@@ -182,6 +182,7 @@ absl::Status CheckPeerRequest(const peer_call::Request& request) {
     case peer_call::Request::kScrub:
     case peer_call::Request::kMaintain:
     case peer_call::Request::kRejections:
+    case peer_call::Request::kRejectionSeries:
     case peer_call::Request::kInspect:
     case peer_call::Request::kFigures:
     case peer_call::Request::kExplain:
@@ -268,6 +269,7 @@ absl::StatusOr<peer_call::Answer> DecodeAnswer(std::string_view bytes) {
     case peer_call::Answer::kScrub:
     case peer_call::Answer::kMaintain:
     case peer_call::Answer::kRejections:
+    case peer_call::Answer::kRejectionSeries:
     case peer_call::Answer::kInspect:
     case peer_call::Answer::kFigures:
     case peer_call::Answer::kExplain:

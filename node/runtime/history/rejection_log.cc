@@ -78,6 +78,11 @@ admin::TraceResponse PageOfNode(NodeId node, const absl::StatusOr<peer_call::Ans
 
 }  // namespace
 
+bool RefusesMail(const smtp::Rejection& rejection, const smtp::Reply& reply) {
+  return rejection.command != "AUTH" && rejection.command != smtp::kTlsHandshake &&
+         rejection.command != smtp::kDisconnect && RefusesMailOrLogin(rejection, reply);
+}
+
 RejectionLog::RejectionLog(const Parts& parts, Options options)
     : parts_(parts),
       options_(std::move(options)),

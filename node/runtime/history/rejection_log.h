@@ -29,6 +29,9 @@
 
 namespace holdfast::node {
 
+// Whether the reply refuses mail: not a login, a failed session or a protocol error.
+bool RefusesMail(const smtp::Rejection& rejection, const smtp::Reply& reply);
+
 class RejectionLog {
  public:
   static constexpr size_t kWaitingMax = 2'000;

@@ -1,4 +1,5 @@
-// `holdfast stats`: the cluster's traffic over time, or by destination, user or stream.
+// `holdfast stats`: the cluster's traffic over time, by destination, user or stream, and its
+// rejected mail by reason.
 #include <absl/time/clock.h>
 
 #include <CLI/CLI.hpp>
@@ -45,6 +46,7 @@ std::string DeliveryTimeText(double seconds) {
 
 Table StatsByTime(const admin::SeriesRequest& request, const admin::SeriesResponse& response) {
   std::vector<Column> columns = StatsColumns("TIME");
+  if (request.with_rejections()) columns.push_back({"REJECTED", Align::kRight});
   for (const char* const title : {"QUEUED", "MEDIAN", "P95"})
     columns.push_back({title, Align::kRight});
   Table table(std::move(columns));
@@ -52,6 +54,9 @@ Table StatsByTime(const admin::SeriesRequest& request, const admin::SeriesRespon
     std::vector<std::string> cells =
         StatsCells(first + (point.incomplete() ? " *" : ""), point.counts(), request);
     if (!point.has_counts()) std::fill(cells.begin() + 1, cells.end(), "-");
+    if (request.with_rejections()) {
+      cells.push_back(point.has_rejected() ? CountText(point.rejected()) : "-");
+    }
     cells.push_back(point.has_queued() ? CountText(point.queued()) : "-");
     cells.push_back(DeliveryTimeText(point.delivery_seconds_median()));
     cells.push_back(DeliveryTimeText(point.delivery_seconds_p95()));
@@ -59,7 +64,7 @@ Table StatsByTime(const admin::SeriesRequest& request, const admin::SeriesRespon
   };
   bool begun = false;
   for (const admin::SeriesPoint& point : response.points()) {
-    begun |= point.has_counts();
+    begun |= point.has_counts() || point.rejected() > 0;
     if (begun) add(TimeText(point.begins()), point);
   }
   add("total", response.total());
@@ -78,6 +83,21 @@ Table StatsByName(const admin::SeriesRequest& request, const admin::SeriesRespon
   return table;
 }
 
+Table StatsByReason(const admin::SeriesResponse& response) {
+  Table table(
+      {{"REASON"}, {"REJECTED", Align::kRight}, {"TEMPORARY", Align::kRight}, {"DESCRIPTION"}});
+  uint64_t temporary = 0;
+  for (const admin::SeriesRejections& row : response.rejections()) {
+    table.AddRow({Shown(row.reason()), CountText(row.count()), CountText(row.temporary()),
+                  Shown(row.description())});
+    temporary += row.temporary();
+  }
+  const bool known = response.total().has_rejected();
+  table.AddRow({"(total)", known ? CountText(response.total().rejected()) : "-",
+                known ? CountText(temporary) : "-", ""});
+  return table;
+}
+
 // A step with which the table fits on a screen.
 uint32_t DefaultStatsStep(const admin::SeriesRequest& request) {
   if (!request.has_since()) return 3600;
@@ -89,11 +109,19 @@ uint32_t DefaultStatsStep(const admin::SeriesRequest& request) {
   return 86'400;
 }
 
-void RunStats(admin::SeriesRequest request, Session& session) {
+void RunStats(admin::SeriesRequest request, bool by_reason, Session& session) {
+  if (by_reason && (request.has_name() || request.rows_max() != 0)) {
+    throw CLI::ValidationError("--by", "reason takes neither --name nor --limit");
+  }
+  request.set_with_rejections(request.by() == admin::SeriesRequest::BY_UNSET);
   const bool by_name = request.by() != admin::SeriesRequest::BY_UNSET && !request.has_name();
   if (request.step_seconds() == 0 && !by_name) request.set_step_seconds(DefaultStatsStep(request));
   session.Show(&admin::Overview::Stub::Series, request, [&](const auto& response) {
-    (by_name ? StatsByName : StatsByTime)(request, response).Print(session.out());
+    if (!by_reason) (by_name ? StatsByName : StatsByTime)(request, response).Print(session.out());
+    if (by_reason || response.rejections_size() > 0) {
+      if (!by_reason) session.out() << '\n';
+      StatsByReason(response).Print(session.out());
+    }
     for (const std::string& note : response.notes()) session.err() << Shown(note) << '\n';
   });
 }
@@ -123,13 +151,15 @@ void AddStats(CLI::App& app, Session& session) {
           throw CLI::ValidationError("--step", "expected whole minutes, from 1m to 1d");
         to.set_step_seconds(static_cast<uint32_t>(seconds));
       });
-  CLI::Option* const by = add("--by", "one line for each destination, user or stream",
-                              [](const auto& text, Request& to) {
-                                to.set_by(text == "user"     ? Request::USER
-                                          : text == "stream" ? Request::STREAM
-                                                             : Request::DESTINATION);
-                              });
-  by->check(CLI::IsMember({"destination", "user", "stream"}));
+  CLI::Option* const by =
+      add("--by", "one line for each destination, user or stream, or reason of rejection",
+          [](const auto& text, Request& to) {
+            if (text == "reason") return;
+            to.set_by(text == "user"     ? Request::USER
+                      : text == "stream" ? Request::STREAM
+                                         : Request::DESTINATION);
+          });
+  by->check(CLI::IsMember({"destination", "user", "stream", "reason"}));
   add("--name", "show this destination, user or stream over time",
       [](const auto& text, Request& to) { to.set_name(text); })
       ->needs(by);
@@ -141,10 +171,15 @@ void AddStats(CLI::App& app, Session& session) {
   verb->footer(
       "Any node answers for the whole cluster, for the last 30 days. The period is extended to\n"
       "whole steps. ACCEPTED and QUEUED (the peak) count messages, the others recipients. MEDIAN\n"
-      "and P95 are times to delivery. An asterisk marks incomplete counts.\n"
+      "and P95 are times to delivery. An asterisk marks incomplete counts. REJECTED counts "
+      "refused\n"
+      "connections, senders, recipients and messages; TEMPORARY those with a 4xx reply.\n"
       "Examples:\n  holdfast stats --since 1h\n  holdfast stats --by user --since 7d\n"
+      "  holdfast stats --by reason\n"
       "  holdfast stats --by destination --name example.com --since 30d");
-  session.OnRun(verb, [&session, request] { RunStats(*request, session); });
+  session.OnRun(verb, [&session, request, by] {
+    RunStats(*request, by->count() > 0 && request->by() == Request::BY_UNSET, session);
+  });
 }
 
 }  // namespace holdfast::cli

@@ -139,6 +139,39 @@ def lists_the_oldest_first(world):
     expect_equal([(one.get("recipient"), one.get("subject")) for one in listed], sent[:20], "the list")
 
 
+def counts_rejected_mail_by_reason(world):
+    for node in world.cluster.nodes:
+        with smtplib.SMTP("127.0.0.1", node.smtp_port, "client.test", SECONDS, ("127.0.0.9", 0)) as client:
+            client.ehlo()
+            # Protocol errors refuse no mail.
+            replies = [client.docmd(line)[0] for line in (
+                "NONSENSE", "DATA", "MAIL FROM:<a@far.test> SIZE=99999999999", "MAIL FROM:<a@far.test>",
+                "RCPT TO:<a@other.test>", "RCPT TO:<b@other.test>", "RCPT TO:<all@shop.test>")]
+            expect_equal(replies, [500, 503, 552, 250, 550, 550, 450], "replies")
+
+    def by_reason(node):
+        stats = node.cli_json("stats", "--since", "20m")
+        rows = {row["reason"]: (int(row["count"]), int(row["temporary"])) for row in stats["rejections"]}
+        expect_equal(sum(int(point.get("rejected", 0)) for point in stats["points"]),
+                     sum(count for count, _ in rows.values()), "the sum of the minutes")
+        return rows, stats["rejections_incomplete"]
+
+    def expected(nodes):
+        return {"relay_denied": (2 * nodes, 0), "too_large": (nodes, 0), "inbound_check": (nodes, nodes)}, nodes < 3
+
+    for node in world.cluster.nodes:
+        expect_equal(by_reason(node), expected(3), "rejections")
+        expect_equal(node.metric('holdfast_refused_total{reason="not_allowed"}'), 3, "the metric")
+    for options in ((), ("--by", "reason", "--since", "7d")):
+        rows = [line.split() for line in world.node(1).cli("stats", *options).stdout.splitlines()]
+        expect(["relay_denied", "6", "0", "Relaying", "denied"] in rows and ["(total)", "12", "3"] in rows, f"{rows}")
+    world.node(2).terminate()
+    expect_equal(by_reason(world.node(1)), expected(2), "without a node")
+    expect("are missing: it does not answer" in world.node(1).cli("stats").stderr, "no note on the missing node")
+    world.node(2).start()
+    wait_until(lambda: by_reason(world.node(1)) == expected(3), SECONDS, lambda: f"{by_reason(world.node(1))}")
+
+
 def main():
     counter = cases.from_arguments(__doc__)
     with cluster_world.started(counter, SINK, policy_extra=POLICY) as world, counter.story():
@@ -146,6 +179,10 @@ def main():
         counter.run("a crashed node copies what it has lost", survives_a_crash, world)
     counter.run("a new node has the same figures and warnings", lambda: cluster_world.on_own_cluster(
         survives_a_replacement, sink_options=SINK, policy_extra=POLICY))
+    counter.run("rejected mail is counted by reason, also after a restart", lambda: cluster_world.on_own_cluster(
+        counts_rejected_mail_by_reason, listener_extra="roles: MX",
+        policy_extra='relay_domains { domain: "shop.test" } trusted_networks: "127.0.0.1/32" '
+                     'inbound_checks { name: "list" recipients: "all@shop.test" action: DEFER }'))
     counter.run("the queue is listed oldest first, with subjects", lambda: cluster_world.on_own_cluster(
         lists_the_oldest_first, policy_extra="keep_subjects: true", steady_leaders=True))
     return counter.finish()

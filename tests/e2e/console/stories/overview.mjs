@@ -66,6 +66,21 @@ export const stories = {
     );
   },
 
+  async "statistics show rejected mail by reason"({ user, cluster }) {
+    const outside = { localAddress: cluster.untrustedAddresses[0], host: cluster.nodes[1].host };
+    await cluster.send({ from: "pat@partner.example", to: "pat@elsewhere.example" }, outside);
+    await user.go("Statistics");
+    await user.click("Rejected");
+    await user.row("Relaying denied").waitFor();
+    const { rejections } = await cluster.json("stats", "--by", "reason");
+    const { count } = rejections.find(({ reason }) => reason === "relay_denied");
+    assert.ok(
+      (await user.download("Export CSV")).includes(`relay_denied,Relaying denied,${count},0`),
+    );
+    await user.click("Show the rejections");
+    await user.row("pat@elsewhere.example").waitFor();
+  },
+
   async "doctor names a missing record"({ user }) {
     await user.go("Cluster", "Doctor");
     await user.click("Run checks");
@@ -73,7 +88,7 @@ export const stories = {
   },
 };
 
-export const views = ["statistics?by=destination"];
+export const views = ["statistics?by=destination", "statistics?by=reason"];
 
 export const afterKill = {
   async "a dead node leads to its groups"({ user, page }) {

@@ -25,7 +25,9 @@ export function PeriodSwitch() {
 }
 
 /** The series for the period of the PeriodSwitch. */
-export function useSeries(filter: { by?: SeriesRequest_By; name?: string; rowsMax?: number } = {}) {
+export function useSeries(
+  filter: { by?: SeriesRequest_By; name?: string; rowsMax?: number; withRejections?: boolean } = {},
+) {
   const period = usePeriod();
   const { data: overview, dataUpdatedAt } = useOverview();
   async function queryFn({ signal }: { signal: AbortSignal }) {

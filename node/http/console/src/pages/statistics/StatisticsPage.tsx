@@ -17,12 +17,14 @@ import {
 } from "@/lib";
 import { Button, Card, Loaded, Page, Time } from "@/ui";
 import { Breakdown, criteriaOf, DIMENSIONS, type Dimension, outcomesOf, rowsOf } from "./Breakdown";
+import { Rejections, rejectionCells } from "./Rejections";
 
 const TABS = {
   "": "All mail",
   destination: "By destination",
   user: "By user",
   stream: "By stream",
+  reason: "Rejected",
 };
 
 /** `only`: the dimensions for which it is known, besides all mail. */
@@ -95,9 +97,14 @@ export default function StatisticsPage() {
   const by = Object.hasOwn(DIMENSIONS, params.by ?? "") ? (params.by as Dimension) : undefined;
   const name = (by && params.name) || undefined;
   const criteria = by && name ? criteriaOf(by, name) : undefined;
-  const query = useSeries(by && { by: DIMENSIONS[by], name, rowsMax: 200 });
+  const rejected = params.by === "reason";
+  const query = useSeries(
+    rejected ? { withRejections: true } : by && { by: DIMENSIONS[by], name, rowsMax: 200 },
+  );
+  const cells = (series: SeriesResponse) =>
+    rejected ? rejectionCells(series) : cellsOf(series, by, name);
   const save = () =>
-    query.data && download("statistics.csv", BYTE_ORDER_MARK, csv(cellsOf(query.data, by, name)));
+    query.data && download("statistics.csv", BYTE_ORDER_MARK, csv(cells(query.data)));
   return (
     <Page
       title={name ?? "Statistics"}
@@ -116,7 +123,7 @@ export default function StatisticsPage() {
           <a
             key={key}
             href={href("statistics", { by: key, period: params.period })}
-            aria-current={key === (by ?? "") ? "page" : undefined}
+            aria-current={key === (rejected ? "reason" : (by ?? "")) ? "page" : undefined}
           >
             {title}
           </a>
@@ -125,12 +132,16 @@ export default function StatisticsPage() {
       <Loaded query={query}>
         {(series) => (
           <>
-            <div className="figures">
-              {outcomesOf(name ? by : undefined).map((one) => (
-                <OutcomeFigure key={one} outcome={one} series={series} criteria={criteria} />
-              ))}
-            </div>
-            {by && !name ? (
+            {!rejected && (
+              <div className="figures">
+                {outcomesOf(name ? by : undefined).map((one) => (
+                  <OutcomeFigure key={one} outcome={one} series={series} criteria={criteria} />
+                ))}
+              </div>
+            )}
+            {rejected ? (
+              <Rejections series={series} />
+            ) : by && !name ? (
               <Breakdown by={by} series={series} />
             ) : (
               <Charts series={series} by={by} criteria={criteria} />
