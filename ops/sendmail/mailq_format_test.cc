@@ -10,7 +10,8 @@ namespace {
 
 TEST(MailqFormatTest, JoinsListingsUnderOneHeadingAndTotal) {
   MailqListing inner;
-  std::string relay = inner.Add(MailqText({"B*", 1500, 0, "", {{"b@b.test", std::string(90, 'x')}}}));
+  std::string relay =
+      inner.Add(MailqText({"B*", 1500, 0, "", {{"b@b.test", std::string(90, 'x')}}}));
   relay += inner.Total();
   EXPECT_THAT(relay, ::testing::EndsWith("b@b.test\n\n-- 1 Kbytes in 1 Request.\n"));
 

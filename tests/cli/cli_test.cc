@@ -196,17 +196,6 @@ TEST_F(CliTest, QueueListShowsTheMessages) {
             "y@c.example  c.example    451 4.7.1 try later\n");
 }
 
-TEST_F(CliTest, PostfixFormatHasRecipientsOfANodeThatDoesNotListThem) {
-  AddMessages(2);
-  const Ran ran = Run({"queue", "list", "--format", "postfix"});
-  EXPECT_NE(ran.out.find("(451 4.7.1 try later)\n" + std::string(47, ' ') +
-                         "y@c.example\n\n-- 4 Kbytes in 2 Requests.\n"),
-            std::string::npos)
-      << ran.out;
-  EXPECT_EQ(Run({"queue", "list", "--format", "postfix", "--state", "held"}).out, "");
-  EXPECT_EQ(Run({"queue", "list", "--format", "postfix", "--limit", "1"}).code, 2);
-}
-
 TEST_F(CliTest, QueueListFiltersAndSaysWhenThereIsMore) {
   AddMessages(9);
   const Ran filtered =

@@ -46,7 +46,8 @@ void RejectionCounts::Load(const figures::SavedRejections& saved) {
   MutexLock lock(mutex_);
   begins_ = std::min(begins_, absl::FromUnixMicros(saved.begins_us()));
   for (const figures::RejectionCount& one : saved.minutes()) {
-    Add(one.number(), one.reason(), {one.count(), one.temporary()}, kRejectionMinutesMax, &minutes_);
+    Add(one.number(), one.reason(), {one.count(), one.temporary()}, kRejectionMinutesMax,
+        &minutes_);
   }
   for (const figures::RejectionCount& one : saved.hours()) {
     Add(one.number(), one.reason(), {one.count(), one.temporary()}, kRejectionHoursMax, &hours_);

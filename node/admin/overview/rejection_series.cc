@@ -136,7 +136,7 @@ void AddRejections(const std::map<NodeId, absl::StatusOr<peer_call::Answer>>& an
                    absl::Time now, admin::SeriesResponse* response) {
   // Before that, the other counts are unknown too, and a note says so.
   const auto known = std::find_if(response->points().begin(), response->points().end(),
- [](const auto& point) { return point.has_counts(); });
+                                  [](const auto& point) { return point.has_counts(); });
   const absl::Time expected =
       known == response->points().end()
           ? now
@@ -145,9 +145,9 @@ void AddRejections(const std::map<NodeId, absl::StatusOr<peer_call::Answer>>& an
     figures::SavedRejections counts;
     if (!answer.ok() || !counts.ParseFromString(answer->rejection_series().counts())) {
       response->set_rejections_incomplete(true);
-      response->add_notes(format(
-          "The rejections of node {} are missing: {}.", node.value(),
-          absl::IsUnimplemented(answer.status()) ? "it runs an older version" : "it does not answer"));
+      response->add_notes(format("The rejections of node {} are missing: {}.", node.value(),
+                                 absl::IsUnimplemented(answer.status()) ? "it runs an older version"
+                                                                        : "it does not answer"));
       continue;
     }
     AddToPoints(counts, response);

@@ -18,7 +18,8 @@ class RejectionSeriesTest : public ::testing::Test {
     request.mutable_since()->set_seconds(absl::ToUnixSeconds(now_ - period));
     request.set_step_seconds(step_seconds);
     admin::SeriesResponse response;
-    EXPECT_TRUE(QuerySeries(TrafficSeries(now_ - absl::Hours(1000)), request, now_, &response).ok());
+    EXPECT_TRUE(
+        QuerySeries(TrafficSeries(now_ - absl::Hours(1000)), request, now_, &response).ok());
     figures::SavedRejections saved, sum;
     counts_.Save(&saved);
     RejectionCounts loaded(now_);
@@ -55,8 +56,9 @@ TEST_F(RejectionSeriesTest, AddsTheNodesByStepAndByReason) {
   EXPECT_EQ(Points(response), "4 0 2 ");
   EXPECT_EQ(response.total().rejected(), 6U);
   ASSERT_EQ(response.rejections_size(), 2);
-  EXPECT_EQ(response.rejections(0).ShortDebugString(),
-            R"(reason: "unknown_recipient" description: "Unknown recipient" count: 4 temporary: 2)");
+  EXPECT_EQ(
+      response.rejections(0).ShortDebugString(),
+      R"(reason: "unknown_recipient" description: "Unknown recipient" count: 4 temporary: 2)");
   EXPECT_FALSE(response.rejections_incomplete());
 }
 

@@ -41,7 +41,8 @@ sendmail::MailqEntry MailqEntryOf(const admin::QueueEntry& entry) {
   if (entry.state() == admin::ACTIVE) out.id += '*';
   if (entry.state() == admin::HELD) out.id += '!';
   for (const admin::RecipientStatus& one : entry.pending()) {
-    const std::string& reason = one.last_status().empty() ? entry.state_reason() : one.last_status();
+    const std::string& reason =
+        one.last_status().empty() ? entry.state_reason() : one.last_status();
     out.recipients.push_back({Shown(one.address()), Shown(reason)});
   }
   return out;

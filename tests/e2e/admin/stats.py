@@ -148,6 +148,8 @@ def counts_rejected_mail_by_reason(world):
                 "NONSENSE", "DATA", "MAIL FROM:<a@far.test> SIZE=99999999999", "MAIL FROM:<a@far.test>",
                 "RCPT TO:<a@other.test>", "RCPT TO:<b@other.test>", "RCPT TO:<all@shop.test>")]
             expect_equal(replies, [500, 503, 552, 250, 550, 550, 450], "replies")
+        with contextlib.suppress(smtplib.SMTPRecipientsRefused):
+            send(node, "old@shop.test")
 
     def by_reason(node):
         stats = node.cli_json("stats", "--since", "20m")
@@ -157,14 +159,15 @@ def counts_rejected_mail_by_reason(world):
         return rows, stats["rejections_incomplete"]
 
     def expected(nodes):
-        return {"relay_denied": (2 * nodes, 0), "too_large": (nodes, 0), "inbound_check": (nodes, nodes)}, nodes < 3
+        return {"relay_denied": (2 * nodes, 0), "too_large": (nodes, 0), "inbound_check": (nodes, nodes),
+                "rule": (nodes, 0)}, nodes < 3
 
     for node in world.cluster.nodes:
         expect_equal(by_reason(node), expected(3), "rejections")
-        expect_equal(node.metric('holdfast_refused_total{reason="not_allowed"}'), 3, "the metric")
+        expect_equal(node.metric('holdfast_refused_total{reason="not_allowed"}'), 4, "the metric")
     for options in ((), ("--by", "reason", "--since", "7d")):
         rows = [line.split() for line in world.node(1).cli("stats", *options).stdout.splitlines()]
-        expect(["relay_denied", "6", "0", "Relaying", "denied"] in rows and ["(total)", "12", "3"] in rows, f"{rows}")
+        expect(["relay_denied", "6", "0", "Relaying", "denied"] in rows and ["(total)", "15", "3"] in rows, f"{rows}")
     world.node(2).terminate()
     expect_equal(by_reason(world.node(1)), expected(2), "without a node")
     expect("are missing: it does not answer" in world.node(1).cli("stats").stderr, "no note on the missing node")
@@ -182,6 +185,7 @@ def main():
     counter.run("rejected mail is counted by reason, also after a restart", lambda: cluster_world.on_own_cluster(
         counts_rejected_mail_by_reason, listener_extra="roles: MX",
         policy_extra='relay_domains { domain: "shop.test" } trusted_networks: "127.0.0.1/32" '
+                     'rules { name: "old" recipients: "old@shop.test" reject: true } '
                      'inbound_checks { name: "list" recipients: "all@shop.test" action: DEFER }'))
     counter.run("the queue is listed oldest first, with subjects", lambda: cluster_world.on_own_cluster(
         lists_the_oldest_first, policy_extra="keep_subjects: true", steady_leaders=True))

@@ -53,6 +53,7 @@ def listed_client_is_refused(node, _server):
                  (554, f"5.7.1 Client address [{LISTED}] is listed in the DNS blocklist free"), "RCPT")
     expect_equal(rcpt(node, CLEAN)[0], 250, "a client that is not listed")
     expect(node.metric('holdfast_blocklist_lookups_total{list="free",result="listed"}'), "the listing is not counted")
+    expect_equal([row["reason"] for row in node.cli_json("stats")["rejections"]], ["blocklist"], "the statistics")
 
 
 def only_configured_codes_count(node, _server):

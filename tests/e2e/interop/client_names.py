@@ -18,7 +18,6 @@ import dns_responder
 import harness
 import netns
 import postfix
-import sink as sink_module
 import unpacked
 from cases import Tier, expect, expect_equal, wait_until
 from dns_responder import A, AAAA, PTR, SERVFAIL, Answer
@@ -27,6 +26,7 @@ SECONDS = 60
 HELO = "out.far.test"
 CONFIRMED, FORGED, NAMELESS, BROKEN, SILENT, OWN, OWN_SILENT = (f"203.0.113.{n}" for n in range(9, 16))
 CONFIRMED_V6 = "2001:db8::9"
+POLICY = f'relay_domains {{ domain: "shop.test" }} trusted_networks: ["{OWN}", "{OWN_SILENT}"]'
 # Each resolves to its client's address.
 ODD_NAMES = {f"203.0.113.{100 + n}": name for n, name in enumerate((
     "a) by evil (.test", "a\r\nbcc: b@evil.test", "a;b.test", "10.0.0.1", "[10.0.0.1]", "a\0b.test"))}
@@ -154,7 +154,7 @@ def main():
     port_v6 = harness.free_port()
     with dns_responder.Responder(ZONE, port=53), harness.node_with_sink(
             listener_extra="roles: MX", node_extra=f'listeners {{ address: "[::1]:{port_v6}" roles: MX }}',
-            policy_extra=f'relay_domains {{ domain: "shop.test" }} trusted_networks: ["{OWN}", "{OWN_SILENT}"]') as (node, sink), \
+            policy_extra=POLICY) as (node, sink), \
             postfix.Postfix(sink.port, "relay_domains = shop.test\n") as old:
         counter.run("Received names what Postfix names", names_what_postfix_names, node, old, sink)
         counter.run("it names an IPv6 client", names_an_ipv6_client, port_v6, sink)

@@ -1,6 +1,6 @@
 """mailq prints what a private Postfix prints, and Nagios's check_mailq reads it.
 
-In the mount namespace of local_mail.py, where /usr/bin/mailq is ours.
+In a mount namespace, where /usr/bin/mailq is ours.
 """
 
 import re
@@ -10,12 +10,12 @@ import subprocess
 import sys
 
 import cases
-import local_mail
+import local_machine
 import netns
 import postfix
 import unpacked
 from cases import Tier, expect, expect_equal, wait_until
-from local_mail import SECONDS, WEB
+from local_machine import SECONDS, WEB
 
 LATER = "451 4.7.1 try later"
 MAIL = (("anna@shop.example", ["ben@stuck.test", "carl@stuck.test", "done@fine.test"]), ("", ["dora@stuck.test"]))
@@ -98,7 +98,7 @@ def counts_the_spool_too(at):
     at.spooler.end()
     at.spooler.start('node: "127.0.0.1:1"\n')
     for user in (0, WEB.pw_uid):
-        local_mail.run("/usr/sbin/sendmail", "-i", f"uid{user}@fine.test", text="Hello.\n", user=user)
+        local_machine.run("/usr/sbin/sendmail", "-i", f"uid{user}@fine.test", text="Hello.\n", user=user)
     said = run(at, "mailq").stdout
     expect(said.count("-Queue ID-") == 1 and "uid0@" in said and said.endswith(" in 4 Requests.\n"), said)
     said = expect_no_total(at, "only root", user=WEB.pw_uid)
@@ -139,8 +139,8 @@ def no_total_without_a_current_node(at):
 def main():
     netns.require()
     counter = cases.from_arguments(__doc__)
-    local_mail.prepare_machine()
-    with local_mail.world() as at, counter.story():
+    local_machine.prepare_machine()
+    with local_machine.world() as at, counter.story():
         # A copy, because other users cannot enter the cache.
         (at.folder / "plugins").mkdir()
         for name in ("check_mailq", "utils.pm"):

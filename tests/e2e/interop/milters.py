@@ -93,6 +93,8 @@ def refusals_like_postfix(world):
         for port in (world.postfix.port, world.port):
             expect_equal(submit(port, message(*actions)[1], **envelope), want, f"the reply on port {port}")
     expect(submit(world.port, message("first tempfail")[1]).startswith("451 4.7.1"), "a plain temporary failure")
+    reasons = {row["reason"] for row in world.node.cli_json("stats")["rejections"]}
+    expect({"filter", "filter_deferred"} <= reasons, f"the statistics have {reasons}")
 
 
 def one_session(world):
