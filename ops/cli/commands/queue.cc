@@ -254,11 +254,10 @@ void AddList(CLI::App* queue, Session& session) {
   CLI::Option* const limited =
       verb->add_option("--limit", *limit, "number of messages to show; 0 for all")
           ->capture_default_str();
-  const auto layout = std::make_shared<std::string>();
-  verb->add_option("--format", *layout,
-                   "the format of Postfix's mailq, with all pending recipients")
-      ->check(CLI::IsMember({"postfix"}))
-      ->excludes(limited);
+  const auto layout = std::make_shared<std::string>("table");
+  verb->add_option("--format", *layout, "postfix is that of mailq, with all pending recipients")
+      ->check(CLI::IsMember({"table", "postfix"}))
+      ->capture_default_str();
   verb->footer(
       "Messages are listed oldest first, with subjects if the policy has keep_subjects.\n"
       "RECIPIENT is the first pending recipient, followed by the number of the others.\n"
@@ -267,16 +266,17 @@ void AddList(CLI::App* queue, Session& session) {
       "Examples:\n"
       "  holdfast queue list\n"
       "  holdfast queue list --destination example.com --state deferred --older-than 4h");
-  session.OnRun(verb, [&session, choice, limit, layout] {
-    if (!layout->empty() && session.json()) {
-      throw CLI::ValidationError("--format", "cannot be combined with JSON output");
+  session.OnRun(verb, [&session, choice, limit, limited, layout] {
+    const bool like_postfix = *layout == "postfix";
+    if (like_postfix && (session.json() || limited->count() > 0)) {
+      throw CLI::ValidationError("--format", "postfix takes neither --limit nor JSON output");
     }
     admin::QueueListRequest request;
     request.set_oldest_first(true);
     *request.mutable_filter() = choice->filter;
     if (NodeSupports(choice->filter, session)) {
-      layout->empty() ? RunList(session, std::move(request), *limit)
-                      : ListLikePostfix(std::move(request), session);
+      like_postfix ? ListLikePostfix(std::move(request), session)
+                   : RunList(session, std::move(request), *limit);
     }
     NoteMailingsOf(choice->filter.user(), session);
   });
