@@ -79,6 +79,8 @@ constexpr Group kGroups[] = {
      "smtp_discard_ehlo_keyword_address_maps smtp_discard_ehlo_keywords smtp_never_send_ehlo "
      "smtpd_command_filter smtpd_discard_ehlo_keyword_address_maps smtpd_discard_ehlo_keywords "
      "smtpd_noop_commands smtpd_sasl_exceptions_networks"},
+    {PostfixVerdict::kNotPossible, "each client's name is looked up, and written into Received",
+     "smtpd_peername_lookup", "yes"},
     {PostfixVerdict::kNotPossible, "XFORWARD is not supported",
      "lmtp_send_xforward_command smtp_send_xforward_command smtpd_authorized_xforward_hosts"},
     {PostfixVerdict::kNotPossible,
@@ -337,7 +339,7 @@ constexpr Group kGroups[] = {
      "smtpd_client_ipv6_prefix_length smtpd_delay_open_until_valid_rcpt smtpd_delay_reject "
      "smtpd_error_sleep_time smtpd_forbid_bare_newline_exclusions smtpd_forbid_unauth_pipelining "
      "smtpd_forbidden_commands smtpd_junk_command_limit smtpd_min_data_rate "
-     "smtpd_peername_lookup smtpd_per_record_deadline smtpd_per_request_deadline "
+     "smtpd_per_record_deadline smtpd_per_request_deadline "
      "smtpd_recipient_overshoot_limit smtpd_relay_before_recipient_restrictions "
      "smtpd_soft_error_limit smtpd_upstream_proxy_timeout smtputf8_autodetect_classes "
      "smtputf8_enable transport_retry_time undisclosed_recipients_header"},
