@@ -72,7 +72,7 @@ class HostedStateSource {
   virtual ~HostedStateSource() = default;
   // Fills its own fields of `state`. Called for up to all domains in a row, so it must be cheap.
   virtual void Summarize(const HostedDomain& /*domain*/, admin::HostedDomainState* /*state*/) {}
-  // The description of the outage of the domain's primary, or nothing. Called once for each primary.
+  // Describes the outage of the domain's primary, if it has one. Called once for each primary.
   virtual std::string OutageText(const HostedDomain& /*domain*/) const { return ""; }
   // For `hosted show`, after Summarize(). May block until `deadline`, and add sentences to `notes`.
   virtual void Describe(const HostedDomain& /*domain*/, absl::Time /*deadline*/,

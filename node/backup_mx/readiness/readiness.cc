@@ -11,6 +11,7 @@
 #include "node/common/metrics.h"
 #include "node/outbound/delivery/attempt_runner.h"
 #include "node/outbound/delivery/port_probe.h"
+#include "node/replication/env/node_health.h"
 #include "node/replication/peers/member_ports.h"
 #include "node/replication/peers/peer_gate.h"
 
@@ -163,14 +164,13 @@ readiness::Answer Readiness::AnswerQuestion(const readiness::Question& question)
   // Without a quorum, this node's own copy is what it would deliver by.
   if (!std::ranges::all_of(question.domains(), is_current))
     (void)WaitForCurrentTables(parts_.tables);
-  std::vector<std::string> names;
-  for (const readiness::Domain& one : question.domains()) names.push_back(one.name());
+  answer.set_not_ready_reason(std::string(Message(parts_.health.Ready())));
   const auto probe = [this](PrimaryProbeTask task, std::function<void(PrimaryProbeReport)> done) {
     parts_.runner.ProbePrimary(std::move(task), std::move(done));
   };
   for (readiness::Probe& one : ProbeRecipients(
            {parts_.policy.Current(), parts_.tables.reader(), parts_.clock, probe, IsStopping()},
-           names))
+           question))
     *answer.add_probes() = std::move(one);
   return answer;
 }
@@ -229,17 +229,24 @@ absl::StatusOr<std::vector<ReadinessReport>> Readiness::Look(
   const MxCluster cluster = Cluster();
   std::vector<NodeId> nodes;
   for (const MxNode& node : cluster.nodes) nodes.emplace_back(node.id);
-  const NodeCalls calls = AskNodes(nodes, question);
   std::vector<MxCheck> checks;
   const bool resolved = parts_.domains.Resolve([&](smtp::DnsNotes& dns) {
     checks.clear();
-    for (const auto& one : question.domains())
-      checks.push_back(CheckMxRecords(one.name(), cluster, dns));
+    for (readiness::Domain& one : *question.mutable_domains()) {
+      const bool is_by_mx = one.primary() == one.name();
+      checks.push_back(CheckMxRecords(one.name(), cluster, dns, is_by_mx));
+      if (is_by_mx) one.set_mx_hosts(checks.back().preferred_hosts);
+    }
   });
+  if (!resolved) return absl::CancelledError("the node is stopping");
   std::map<uint64_t, absl::StatusOr<readiness::Answer>> answers;
-  for (const auto& [node, one] : calls.Wait(IsStopping())) answers[node.value()] = ReadAnswer(one);
-  if (resolved) TestPorts(cluster, checks, periodic, ports);
-  if (!resolved || stopping_) return absl::CancelledError("the node is stopping");
+  std::map<uint64_t, std::string> refusals;
+  for (const auto& [node, one] : AskNodes(nodes, question).Wait(IsStopping())) {
+    const auto& answer = answers[node.value()] = ReadAnswer(one);
+    if (answer.ok()) refusals[node.value()] = answer->not_ready_reason();
+  }
+  TestPorts(cluster, checks, periodic, ports);
+  if (stopping_) return absl::CancelledError("the node is stopping");
   for (int i = 0; i < question.domains_size(); ++i) {
     std::map<uint64_t, readiness::Probe> probes;
     bool in_outage = false;
@@ -251,8 +258,15 @@ absl::StatusOr<std::vector<ReadinessReport>> Readiness::Look(
     const MxCheck& mx = checks[static_cast<size_t>(i)];
     ReadinessReport& report =
         reports.emplace_back(ReadinessReport{question.domains(i).name(), mx.findings});
-    for (const auto& some : {CheckMxPorts(cluster, mx, *ports),
-                             CheckPrimary(report.domain, cluster, probes, in_outage)})
+    // Senders cannot look it up either, and the next round is in an hour.
+    for (ReadinessFinding& one : report.findings) {
+      if (!periodic || one.verdict != Verdict::kUnknown) continue;
+      one.verdict = Verdict::kFail;
+      one.cause = "DNS lookup failed";
+    }
+    for (const auto& some :
+         {CheckMxPorts(cluster, mx, *ports), CheckAdmission(cluster, refusals),
+          CheckPrimary(report.domain, cluster, probes, in_outage, question.domains(i).mx_hosts())})
       report.findings.insert(report.findings.end(), some.begin(), some.end());
   }
   return reports;
@@ -296,7 +310,17 @@ readiness::Failures Readiness::Current() const {
   return current;
 }
 
-std::vector<Problem> Readiness::Problems() const { return ReadinessProblems(Current()); }
+std::vector<Problem> Readiness::Problems() const {
+  readiness::Failures failures = Current();
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  // An outage has its own description.
+  for (readiness::Cause& cause : *failures.mutable_causes()) {
+    if (!cause.is_unreachable() || cause.domains().empty()) continue;
+    const HostedDomain* const domain = FindExactly(*policy, cause.domains(0));
+    if (domain != nullptr && IsInOutage(domain->primary)) cause.clear_domains();
+  }
+  return ReadinessProblems(failures);
+}
 
 void Readiness::Remember(const std::vector<ReadinessReport>& reports, CheckOccasion occasion,
                          const std::string& actor) {

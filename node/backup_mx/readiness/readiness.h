@@ -7,7 +7,7 @@
 // control group's leader checks all domains every kInterval, and the failing ones every
 // kIntervalWhileFailing. A new leader begins such a round anew.
 //
-// Threads:  thread-safe. Check() blocks for up to a minute, and needs no quorum.
+// Threads:  thread-safe. Check() blocks for about a minute at most, and needs no quorum.
 // Lifetime: everything in Parts outlives Stop(). It outlives the transport's Stop().
 // Errors:   a check that cannot run is a finding, not an error.
 // Limits:   a round checks kBatchSize domains every kBatchInterval, and tests each port once.

@@ -23,6 +23,7 @@ readiness::Cause CauseOfFinding(const ReadinessFinding& finding) {
   readiness::Cause cause;
   cause.set_key(MendUtf8(finding.cause.substr(0, kCauseTextBytesMax)));
   cause.set_subject(finding.subject);
+  cause.set_is_unreachable(finding.is_unreachable);
   cause.set_text(MendUtf8(finding.text.substr(0, kCauseTextBytesMax)));
   cause.mutable_node_ids()->Assign(finding.nodes.begin(), finding.nodes.end());
   return cause;
@@ -121,7 +122,9 @@ std::vector<Problem> ReadinessProblems(const readiness::Failures& failures) {
         static_cast<uint32_t>(cause.domains_size() - shown) + cause.more_domains();
     std::string names =
         absl::StrJoin(cause.domains().begin(), cause.domains().begin() + shown, ", ");
-    if (more > 0) names += format(" and {} more", more);
+    // Only a check of all domains counts those beyond the named ones.
+    const bool is_minimum = cause.domains_size() == kNamedDomainsMax && cause.more_domains() == 0;
+    if (more > 0) names += format(" and {}{} more", is_minimum ? "at least " : "", more);
     const bool is_single = shown == 1 && more == 0;
     problems.push_back(
         {Problem::kDomainNotReady, is_single ? names : "",

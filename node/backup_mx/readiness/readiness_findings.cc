@@ -232,9 +232,9 @@ ReadinessFinding DescribeProbe(const readiness::Probe& probe, const std::string&
       return say(Verdict::kFail,
                  format("{} refuses known recipients, such as {}", primary, request),
                  ". Check that it has the domain's mailboxes");
-    case Probe::POSTMASTER_REFUSED:
+    case Probe::MAILBOX_REFUSED:
       return say(Verdict::kWarn, format("{} refuses {}", primary, request),
-                 ". No other recipient is known; create that mailbox, or import the recipients");
+                 ". Create or repair that mailbox, or import other recipients");
     default:
       return say(Verdict::kUnknown, format("not tested from {}", nodes), "");
   }
@@ -248,8 +248,11 @@ bool HasPublicMxPort(const MxNode& node) {
          });
 }
 
-MxCheck CheckMxRecords(const std::string& domain, const MxCluster& cluster, smtp::DnsNotes& dns) {
+MxCheck CheckMxRecords(const std::string& domain, const MxCluster& cluster, smtp::DnsNotes& dns,
+                       bool is_primary_by_mx) {
   MxCheck check;
+  std::multimap<int, std::string> others;  // Their addresses, by preference.
+  int first_own = kPreferenceMax + 1;
   MxSurvey survey;
   const smtp::MxAnswer* const mx = dns.Mx(domain);
   std::vector<smtp::MxRecord> records = mx == nullptr ? std::vector<smtp::MxRecord>() : mx->records;
@@ -280,6 +283,9 @@ MxCheck CheckMxRecords(const std::string& domain, const MxCluster& cluster, smtp
       check.findings.push_back(MakeFinding(
           Verdict::kFail, "MX", format("its MX host {} has no address in DNS", one.host)));
     }
+    if (is_own) first_own = std::min<int>(first_own, one.preference);
+    for (size_t i = 0; !is_own && i < found.addresses.size(); ++i)
+      others.emplace(one.preference, found.addresses[i].ToString());
     std::optional<int>& highest = is_own ? survey.own_preference : survey.other_preference;
     if (!is_implicit) highest = std::max<int>(highest.value_or(0), one.preference);
   }
@@ -287,6 +293,17 @@ MxCheck CheckMxRecords(const std::string& domain, const MxCluster& cluster, smtp
   // A host without an address is the cause already, unless other records are missing too.
   if (check.findings.empty() || !overall.publish.empty())
     check.findings.push_back(std::move(overall));
+  std::set<std::string> preferred;
+  for (const auto& [preference, address] : others) {
+    if (preference < first_own) preferred.insert(address);
+  }
+  check.preferred_hosts = absl::StrJoin(preferred, " ");
+  if (is_primary_by_mx && preferred.empty() && survey.unresolved.empty()) {
+    check.findings.push_back(MakeFinding(
+        Verdict::kFail, "MX",
+        "no MX host is preferred to this cluster, so it finds no primary. Give the primary's "
+        "record a lower number, or name the primary in brackets"));
+  }
   AddUnpublishedAccess(cluster, dns, &check);
   return check;
 }
@@ -310,9 +327,23 @@ std::vector<ReadinessFinding> CheckMxPorts(const MxCluster& cluster, const MxChe
   return findings;
 }
 
+std::vector<ReadinessFinding> CheckAdmission(const MxCluster& cluster,
+                                             const std::map<uint64_t, std::string>& reasons) {
+  NodeIds refusing;
+  for (const auto& [node, reason] : reasons) {
+    if (!reason.empty()) refusing.push_back(node);
+  }
+  if (refusing.empty()) return {};
+  // Senders try the other nodes.
+  return {MakeFinding(refusing.size() == reasons.size() ? Verdict::kFail : Verdict::kWarn, "port",
+                      format("no mail is accepted by {}: {}", NamesOfNodes(cluster, refusing),
+                             reasons.at(refusing.front())),
+                      refusing)};
+}
+
 std::vector<ReadinessFinding> CheckPrimary(const std::string& domain, const MxCluster& cluster,
                                            const std::map<uint64_t, readiness::Probe>& probes,
-                                           bool in_outage) {
+                                           bool in_outage, const std::string& mx_hosts) {
   using Probe = readiness::Probe;
   // Replies may quote the client, so the first one stands for all with that result.
   std::map<std::pair<int, std::string>, NodeIds> by_result;
@@ -333,8 +364,10 @@ std::vector<ReadinessFinding> CheckPrimary(const std::string& domain, const MxCl
                             format("not tested during the outage of {}", probe.primary()));
       finding.remedy = {"hosted show", {domain}};
     }
-    finding.cause = format("{} {} {}", probe.primary(), result.first, absl::StrJoin(nodes, ","));
+    finding.cause = format("{} {} {}", mx_hosts.empty() ? probe.primary() : mx_hosts, result.first,
+                           absl::StrJoin(nodes, ","));
     finding.nodes = nodes;
+    finding.is_unreachable = probe.result() == Probe::UNREACHABLE;
     findings.push_back(std::move(finding));
   }
   return findings;

@@ -53,6 +53,7 @@ struct MxCluster {
 struct ReadinessFinding : Finding {
   std::string cause = {};  // Of a failure; see readiness::Cause::key.
   std::vector<uint64_t> nodes = {};
+  bool is_unreachable = false;  // The primary.
 };
 
 struct ReadinessReport {
@@ -70,21 +71,30 @@ struct MxAccess {
 struct MxCheck {
   std::vector<ReadinessFinding> findings;
   std::map<uint64_t, MxAccess> access;  // For each node.
+  // The addresses of the MX hosts that are preferred to the cluster, as one text.
+  std::string preferred_hosts;
 };
 
 // Run it until `dns` is complete. `access` has only addresses of the nodes and of their own names,
 // so the owner of a domain cannot direct connections elsewhere.
-MxCheck CheckMxRecords(const std::string& domain, const MxCluster& cluster, smtp::DnsNotes& dns);
+// `is_primary_by_mx`: the cluster delivers to the domain's MX hosts.
+MxCheck CheckMxRecords(const std::string& domain, const MxCluster& cluster, smtp::DnsNotes& dns,
+                       bool is_primary_by_mx = false);
 
 // By address: why the connection to kMxPort failed, or "". No entry: it could not be tried.
 using ConnectErrors = std::map<smtp::IpAddress, std::string>;
 std::vector<ReadinessFinding> CheckMxPorts(const MxCluster& cluster, const MxCheck& mx,
                                            const ConnectErrors& errors);
 
+// `reasons` has the nodes that have answered: why each accepts no mail, or "".
+std::vector<ReadinessFinding> CheckAdmission(const MxCluster& cluster,
+                                             const std::map<uint64_t, std::string>& reasons);
+
 // `probes` has an entry for each node. `in_outage`: the primary has worked before and is reported
-// as unreachable, which is what a backup MX is for and no failure of the check.
+// as unreachable, which is what a backup MX is for and no failure of the check. `mx_hosts`: as in
+// readiness::Domain.
 std::vector<ReadinessFinding> CheckPrimary(const std::string& domain, const MxCluster& cluster,
                                            const std::map<uint64_t, readiness::Probe>& probes,
-                                           bool in_outage);
+                                           bool in_outage, const std::string& mx_hosts = "");
 
 }  // namespace holdfast::node

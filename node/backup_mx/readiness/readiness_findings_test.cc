@@ -129,6 +129,26 @@ TEST_F(ReadinessFindingsTest, AClosedPortNamesItsNodeUnlessNatIsDeclared) {
   EXPECT_THAT(PortLines(), ElementsAre(StartsWith("ok: "), StartsWith("ok: ")));
 }
 
+TEST_F(ReadinessFindingsTest, APrimaryThatIsFoundByMxMustBePreferred) {
+  const auto check = [this] {
+    return zone_.Ask([&](smtp::DnsNotes& dns) {
+      return CheckMxRecords("shop.example", cluster_, dns, /*is_primary_by_mx=*/true);
+    });
+  };
+  zone_.Add("shop.example", "MX", "40 relay1.example.com");
+  EXPECT_EQ(check().preferred_hosts, "198.51.100.1");
+  EXPECT_EQ(check().findings.size(), 1U);
+  zone_.Add("shop.example", "MX", "30 relay2.example.com");
+  EXPECT_THAT(Lines(check().findings).back(), StartsWith("fail: no MX host is preferred"));
+}
+
+TEST_F(ReadinessFindingsTest, SomeNodeMustAcceptMail) {
+  EXPECT_THAT(CheckAdmission(cluster_, {{1, ""}}), IsEmpty());
+  EXPECT_THAT(Lines(CheckAdmission(cluster_, {{1, ""}, {2, "drained"}})),
+              ElementsAre("warn: no mail is accepted by relay2.example.com: drained"));
+  EXPECT_THAT(Lines(CheckAdmission(cluster_, {{1, "no quorum"}})), ElementsAre(StartsWith("fail")));
+}
+
 TEST_F(ReadinessFindingsTest, APrimaryThatRefusesOneNodeFails) {
   using Probe = readiness::Probe;
   EXPECT_THAT(

@@ -22,7 +22,8 @@ namespace {
 constexpr size_t kKnownRecipientsMax = 3;
 // Postfix slows a client down after ten errors.
 constexpr int kRefusalsPerConnectionMax = 9;
-constexpr absl::Duration kConnectionTime = absl::Seconds(10);
+// Some servers delay their greeting, to detect spammers.
+constexpr absl::Duration kConnectionTime = absl::Seconds(30);
 constexpr size_t kReplyBytesMax = 300;
 
 // A domain without a result so far.
@@ -86,7 +87,8 @@ readiness::Probe::Result JudgeRecipient(const smtp::RecipientOutcome& outcome, b
   if (answer.meaning.scope == smtp::ReplyScope::kSender) return Probe::SENDER_REFUSED;
   if (answer.code / 100 == 4) return Probe::DEFERRED;
   if (answer.meaning.scope != smtp::ReplyScope::kMailbox) return Probe::REFUSED;
-  return is_known ? Probe::KNOWN_REFUSED : Probe::POSTMASTER_REFUSED;
+  const bool exists = answer.meaning.cause == smtp::ReplyCause::kMailboxFull;
+  return is_known && !exists ? Probe::KNOWN_REFUSED : Probe::MAILBOX_REFUSED;
 }
 
 PrimaryProbeTask TaskOfDialogue(const RecipientProbeParts& parts, const PrimaryDialogue& dialogue) {
@@ -110,7 +112,8 @@ void TakeReport(const PrimaryProbeReport& report, PrimaryDialogue* dialogue) {
   std::vector<PendingDomain> left;
   for (size_t i = 0; i < dialogue->pending.size(); ++i) {
     PendingDomain& one = dialogue->pending[i];
-    if (report.recipients.empty()) {
+    // In a session, only the first domain has had its turn.
+    if (report.recipients.empty() && (i == 0 || !report.ready)) {
       // A primary that has answered before may only limit the rate of connections.
       SetProbeResult(dialogue->has_answered ? Probe::NOT_ASKED : Probe::UNREACHABLE,
                      report.failure.empty() ? "no reply to MAIL or RCPT" : report.failure,
@@ -127,7 +130,8 @@ void TakeReport(const PrimaryProbeReport& report, PrimaryDialogue* dialogue) {
     const Probe::Result result = JudgeRecipient(report.recipients[i], one.are_known);
     one.result->set_recipient(one.recipients.front());
     one.recipients.pop_front();
-    if (result == Probe::KNOWN_REFUSED && !one.recipients.empty()) {
+    if ((result == Probe::KNOWN_REFUSED || result == Probe::MAILBOX_REFUSED) &&
+        !one.recipients.empty()) {
       left.push_back(std::move(one));
     } else {
       SetProbeResult(result, answer->ToString(), one.result);
@@ -140,14 +144,15 @@ void TakeReport(const PrimaryProbeReport& report, PrimaryDialogue* dialogue) {
 }  // namespace
 
 std::vector<readiness::Probe> ProbeRecipients(const RecipientProbeParts& parts,
-                                              const std::vector<std::string>& domains) {
+                                              const readiness::Question& question) {
   const absl::Duration last_start =
       parts.clock.SinceBoot() + kRecipientProbesTime - kConnectionTime;
-  std::vector<readiness::Probe> results(domains.size());
+  std::vector<readiness::Probe> results(static_cast<size_t>(question.domains_size()));
   std::map<std::pair<std::string, std::string>, PrimaryDialogue> dialogues;
-  for (size_t i = 0; i < domains.size(); ++i) {
+  for (size_t i = 0; i < results.size(); ++i) {
+    const readiness::Domain& asked = question.domains(static_cast<int>(i));
     results[i].set_text("the node does not have the domain yet");
-    const HostedDomain* domain = parts.policy->Hosted(domains[i]);
+    const HostedDomain* domain = parts.policy->Hosted(asked.name());
     if (domain == nullptr) continue;
     PendingDomain pending{&results[i], {}};
     domain = ChooseRecipients(parts, domain, &pending);
@@ -156,7 +161,9 @@ std::vector<readiness::Probe> ProbeRecipients(const RecipientProbeParts& parts,
     if (PauseOf(*parts.policy, NextHops(), domain->name, nullptr, parts.clock.Now()) != nullptr)
       continue;
     results[i].set_text("the primary was too slow for all its domains");
-    PrimaryDialogue& dialogue = dialogues[{domain->primary, domain->profile_name}];
+    const bool is_by_mx = !asked.mx_hosts().empty() && domain->primary == asked.primary();
+    PrimaryDialogue& dialogue =
+        dialogues[{is_by_mx ? asked.mx_hosts() : domain->primary, domain->profile_name}];
     dialogue.domain = domain;
     dialogue.pending.push_back(std::move(pending));
   }
@@ -167,7 +174,7 @@ std::vector<readiness::Probe> ProbeRecipients(const RecipientProbeParts& parts,
       parts.probe(TaskOfDialogue(parts, dialogue), (report++)->Callback());
     report = reports.begin();
     for (auto& [key, dialogue] : dialogues) {
-      const auto found = (report++)->Wait(2 * kConnectionTime, parts.is_stopping);
+      const auto found = (report++)->Wait(kRecipientProbesTime, parts.is_stopping);
       if (found) TakeReport(*found, &dialogue);
     }
     std::erase_if(dialogues, [](const auto& one) { return one.second.pending.empty(); });

@@ -23,7 +23,7 @@ namespace holdfast::node {
 
 class TableReader;
 
-inline constexpr absl::Duration kRecipientProbesTime = absl::Seconds(25);
+inline constexpr absl::Duration kRecipientProbesTime = absl::Seconds(45);
 
 struct RecipientProbeParts {
   std::shared_ptr<const PolicySnapshot> policy;
@@ -34,8 +34,8 @@ struct RecipientProbeParts {
   std::function<bool()> is_stopping;
 };
 
-// In the order of `domains`.
+// In the order of the question's domains.
 std::vector<readiness::Probe> ProbeRecipients(const RecipientProbeParts& parts,
-                                              const std::vector<std::string>& domains);
+                                              const readiness::Question& question);
 
 }  // namespace holdfast::node

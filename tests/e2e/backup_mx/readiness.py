@@ -3,6 +3,7 @@
 import contextlib
 import datetime
 import re
+import smtplib
 import sys
 import time
 
@@ -102,6 +103,24 @@ class Site:
         self.node.cli("hosted", "remove", *DOMAINS[10:15], "--force")
         wait_until(lambda: not self.problems(), SECONDS, self.problems, poll=0.5)
 
+    def an_outage_replaces_the_failure_to_connect(self):
+        self.primary.stop()
+        self.node.cli("domain", "check", DOMAINS[0], check=False)
+        wait_until(self.problems, SECONDS, "a problem", poll=0.5)
+        with smtplib.SMTP("127.0.0.1", self.node.smtp_port, "client.test", SECONDS) as client:
+            client.sendmail("ann@far.test", [f"postmaster@{DOMAINS[0]}"], "Subject: Waits\r\n\r\n")
+        wait_until(lambda: not self.problems(), SECONDS, self.problems, poll=0.5)
+        self.primary.start()
+        wait_until(self.mailboxes.records, SECONDS, "the delivery", poll=0.5)
+        self.node.cli("domain", "check", DOMAINS[0])
+
+    def without_a_quorum_the_check_fails(self):
+        for node in self.cluster.nodes[1:]:
+            node.kill()
+        wait_until(lambda: self.node.http("/readyz")[0] != 200, SECONDS, "the loss of the quorum", poll=0.5)
+        run = self.node.cli("domain", "check", DOMAINS[0], check=False)
+        expect(run.returncode == 1 and re.search("FAIL +port +no mail is accepted by node1", run.stdout), run)
+
     def the_daily_check_notices_a_lost_record(self):
         del self.zone["d20.test"]
         self.pass_time(26)
@@ -115,8 +134,10 @@ def main():
         site = Site(stack)
         all(counter.run(step.__name__.replace("_", " "), step) for step in (
             site.hosted_add_warns_and_succeeds, site.a_declared_filter_passes,
-            site.the_first_round_has_one_problem_for_each_cause, site.the_hourly_check_notices_a_repair))
+            site.the_first_round_has_one_problem_for_each_cause, site.the_hourly_check_notices_a_repair,
+            site.an_outage_replaces_the_failure_to_connect))
         counter.run("the daily check notices a lost record", site.the_daily_check_notices_a_lost_record, tier=Tier.ALL)
+        counter.run("without a quorum the check fails", site.without_a_quorum_the_check_fails)
     return counter.finish()
 
 
