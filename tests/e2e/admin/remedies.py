@@ -31,7 +31,7 @@ OTHER_KINDS = {
         "no_secrets_key sessions_full store_damage node_silent node_unavailable node_overloaded clock_off no_leader "
         "disk_nearly_full replication_stalled link_broken histories_differ destination_delays destination_refuses "
         "more_destinations deliveries_stall route_fault address_paused host_avoided pauses_full dkim_record "
-        "domain_check acme_fails fallback_in_use no_quorum address_login_refused address_family_fails",
+        "domain_check domain_not_ready acme_fails fallback_in_use no_quorum address_login_refused address_family_fails",
     "the command lists mail about which a person must decide":
         "held_mail mail_in_doubt dead_letters copies_evicted quarantine mail_expires provider_mail_held",
     "a person must choose a side; fencing.py follows the runbook for each": "cluster_split",

@@ -68,7 +68,8 @@ def alike(world, settings, expected, hosted=False):
 
 def firewall_example(world):
     expected = {"abuse@shop.test": ["abuse@shop.test"], "bob@shop.test": 5, "ann@eu.shop.test": 5}
-    expect_equal(alike(world, FIREWALL, expected), [], "NOT POSSIBLE")
+    # That setting is the test's own, and not the example's.
+    expect_equal(alike(world, FIREWALL, expected), ["smtpd_peername_lookup"], "NOT POSSIBLE")
 
 
 def postmaster_at_own_address(world):
