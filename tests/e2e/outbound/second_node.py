@@ -49,7 +49,9 @@ def spam_bounces_after_two_nodes(stack: contextlib.ExitStack) -> None:
     refused = refuse(hosts, "DOT", SPAM)
     expect_bounce(nodes[0], hosts, "spam@far0.example", 30)
     expect(len(refused) == len(set(refused)) == 2, f"the content came from {refused}")
-    expect_equal(refusal_world.problems_with(nodes[0], "rejected as spam"), [], "problems")
+    # The list of waiting mail is refreshed periodically.
+    cases.wait_until(lambda: not refusal_world.problems_with(nodes[0], "rejected as spam"), refusal_world.SECONDS,
+                     lambda: f"no problem: {refusal_world.problems_with(nodes[0], 'rejected as spam')}", 0.5)
 
 
 def mail_bounces_without_a_second_node(stack: contextlib.ExitStack) -> None:
