@@ -60,6 +60,15 @@ uint64_t TesterOf(const MxCluster& cluster, size_t index) {
   return cluster.nodes[index].id;
 }
 
+// Senders may not find the MX hosts either, and a failure is checked again in an hour.
+void FailUnresolved(std::vector<ReadinessFinding>* mx_findings) {
+  for (ReadinessFinding& one : *mx_findings) {
+    if (one.verdict != Verdict::kUnknown) continue;
+    one.verdict = Verdict::kFail;
+    one.cause = "DNS lookup failed";
+  }
+}
+
 }  // namespace
 
 Readiness::Readiness(Parts parts)
@@ -258,12 +267,7 @@ absl::StatusOr<std::vector<ReadinessReport>> Readiness::Look(
     const MxCheck& mx = checks[static_cast<size_t>(i)];
     ReadinessReport& report =
         reports.emplace_back(ReadinessReport{question.domains(i).name(), mx.findings});
-    // Senders cannot look it up either, and the next round is in an hour.
-    for (ReadinessFinding& one : report.findings) {
-      if (!periodic || one.verdict != Verdict::kUnknown) continue;
-      one.verdict = Verdict::kFail;
-      one.cause = "DNS lookup failed";
-    }
+    if (periodic) FailUnresolved(&report.findings);
     for (const auto& some :
          {CheckMxPorts(cluster, mx, *ports), CheckAdmission(cluster, refusals),
           CheckPrimary(report.domain, cluster, probes, in_outage, question.domains(i).mx_hosts())})
