@@ -19,7 +19,7 @@ constexpr std::pair<std::string_view, std::string_view> kOptionsByValue[] = {
      "--complete --configured --console --csv --down --dry-run --ed25519 --everybody --failed "
      "--exit-code --follow "
      "--force --forget --help --hold-queued --include-quarantined --include-unsubscribed "
-     "--discard --new-key --no-basic-auth --no-lock "
+     "--discard --new-key --no-basic-auth --no-check --no-lock "
      "--no-summary --no-wait --offline "
      "--local --members --no-password --partial "
      "--password-stdin --problems --purge --quarantined --remote-admin --removed --require-https "
