@@ -57,7 +57,7 @@ struct RelayRulesOptions {
   std::string mail_domain;
   // With "+", "user+tag" is known where "user" is (smtp/protocol/address_extension.h).
   std::string recipient_delimiter;
-  bool defers_relaying = false;  // Strangers get 454 for other domains.
+  bool defers_relaying = false;  // Untrusted clients get 454 for other domains.
 };
 
 // The replies to RCPT for another domain, and for a mailbox that does not exist.
