@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -20,6 +21,7 @@
 #include "node/outbound/limits/route_selector.h"
 #include "node/replication/control/pauses.h"
 #include "node/replication/groups/group_tables.h"
+#include "queue/state/keys.h"
 #include "queue/state/rows.h"
 #include "queue/state/subqueue_rows.h"
 
@@ -31,6 +33,48 @@ constexpr absl::Duration kReasonsWaitMax = absl::Seconds(1);
 // The most destinations looked up for one response, because the apply context has other work. No
 // reasons are reported for further ones.
 constexpr size_t kDestinationsMax = 1000;
+// A delay of one sender, user or stream is found among the first units of a destination in each
+// group. That reads their messages, so it is done only for the largest destinations.
+constexpr size_t kSampledDestinationsMax = 50;
+constexpr size_t kSampledUnitsMax = 3;
+
+struct SampledMail {
+  GroupId group;
+  queue::QueueId id;
+  absl::Time due;
+  std::string destination;
+  queue::Originator mailer;
+};
+
+void SampleReadyMail(const GroupReader& reader, GroupId group, const std::string& destination,
+                     std::vector<SampledMail>* samples) {
+  const queue::KeyRange range = queue::ListRange(queue::UnitList::kReady, destination);
+  reader.Scan(range.from, range.to, kSampledUnitsMax, [&](std::string_view key, std::string_view) {
+    const std::optional<queue::ListKey> ready = queue::DecodeListKey(key);
+    if (!ready) return true;
+    const auto unit = queue::ReadUnit(reader, ready->unit);
+    const auto message = queue::ReadMessage(reader, ready->unit.queue_id);
+    if (!unit.ok() || !message.ok()) return true;
+    samples->push_back({group, ready->unit.queue_id, absl::FromUnixMicros(ready->due_us),
+                        destination, MailerOf(message->envelope(), *unit)});
+    return true;
+  });
+}
+
+// Runs in the apply context. Adds the destinations that `waits` lacks. Every node knows the pauses,
+// but only a group's leader knows its other delays.
+void AddSampledWaits(const AdminParts& parts, const std::vector<SampledMail>& samples,
+                     Waits* waits) {
+  for (const SampledMail& one : samples) {
+    if (waits->contains(one.destination)) continue;
+    const ShareExchange::Waiting waiting =
+        parts.queues.shares().WaitOf(one.destination, &one.mailer);
+    WaitText wait = TextOf(waiting.key, waiting.wait, parts.clock.Now(), parts.clock.SinceBoot());
+    if (waiting.wait.why == queue::PermitWait::Why::kPaused ||
+        (wait.HoldsUp(one.due, parts.clock.Now()) && parts.queues.LetsWait(one.group, one.id)))
+      waits->emplace(one.destination, std::move(wait));
+  }
+}
 
 // Adds the active pauses, including those of destinations and next hops that have no attempts.
 void AddPauses(const PolicySnapshot& policy, const Clock& clock,
@@ -53,10 +97,9 @@ void AddPauses(const PolicySnapshot& policy, const Clock& clock,
     const queue::LimitKey key =
         is_hop ? queue::LimitKey::NextHop(name) : queue::LimitKey::FromText(name);
     const absl::Duration since_boot = clock.SinceBoot();
+    const absl::Duration opens = since_boot + (std::max(pause.Opens(), now) - now);
     TellWait(
-        TextOf(key,
-               {queue::PermitWait::Why::kPaused, since_boot + (pause.until - now), pause.Because()},
-               now, since_boot),
+        TextOf(key, {queue::PermitWait::Why::kPaused, opens, pause.Because()}, now, since_boot),
         &use);
   }
 }
@@ -219,10 +262,18 @@ absl::Status QueueHandlers::TellWaits(const AdminCall& call,
     if (const WaitText* const outage = outages.Of(row.destination())) TellWait(*outage, &row);
   }
   std::map<std::string, ReadyMail> ready;
+  std::vector<SampledMail> samples;
   for (const raft::GroupStatus& status : parts_.groups.Statuses()) {
-    if (status.group == kControlGroup || !status.leading) continue;
+    if (status.group == kControlGroup) continue;
     const std::unique_ptr<raft::StateReader> state = parts_.groups.Rows(status.group);
     const GroupReader reader(*state);
+    size_t sampled = 0;
+    for (const admin::QueueSummaryRow& row : response->rows()) {
+      if (++sampled > kSampledDestinationsMax) break;
+      if (row.waits_for().empty())
+        SampleReadyMail(reader, status.group, row.destination(), &samples);
+    }
+    if (!status.leading) continue;
     for (const admin::QueueSummaryRow& row : response->rows()) {
       if (ready.size() >= kDestinationsMax && !ready.contains(row.destination())) break;
       HOLDFAST_ASSIGN_OR_RETURN(const queue::rows::DestinationRow counts,
@@ -234,11 +285,13 @@ absl::Status QueueHandlers::TellWaits(const AdminCall& call,
       mail.next_due = std::min(mail.next_due, absl::FromUnixMicros(due_us));
     }
   }
-  if (ready.empty()) return absl::OkStatus();
+  if (ready.empty() && samples.empty()) return absl::OkStatus();
   const std::optional<Waits> waits =
       Ask(parts_.apply, std::min(kReasonsWaitMax, (call.deadline - parts_.clock.Now()) / 2),
-          [&parts = parts_, ready = std::move(ready)] {
-            return HeldUp(ready, parts.queues.shares(), parts.clock);
+          [&parts = parts_, ready = std::move(ready), samples = std::move(samples)] {
+            Waits found = HeldUp(ready, parts.queues.shares(), parts.clock);
+            AddSampledWaits(parts, samples, &found);
+            return found;
           });
   if (!waits) return absl::OkStatus();
   for (admin::QueueSummaryRow& row : *response->mutable_rows()) {

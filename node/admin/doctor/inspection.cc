@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdlib>
 #include <map>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -55,24 +56,36 @@ void InspectOldDevices(uint64_t node, const ListenerSettings& listener, Diagnosi
 }
 
 // Clients prefer SCRAM, and not all of them try another mechanism after it has failed.
-void InspectScram(uint64_t node, const ListenerSettings& listener, size_t cleartext_users,
+void InspectScram(uint64_t node, const NodeSettings& settings, size_t cleartext_users,
                   Diagnosis* out) {
-  if (!listener.submission || cleartext_users == 0) return;
-  std::vector<std::string_view> scram;
-  bool offers_cleartext = false;
-  for (const std::string_view name : kAuthMechanisms) {
-    if (listener.disabled_auth_mechanisms.contains(std::string(name))) continue;
-    if (name.starts_with("SCRAM")) scram.push_back(name);
-    offers_cleartext |= !name.starts_with("SCRAM");
+  if (cleartext_users == 0) return;
+  std::vector<std::string> addresses;
+  std::set<std::string_view> scram;
+  bool all_offer_cleartext = true;
+  for (const ListenerSettings& listener : settings.listeners) {
+    if (!listener.submission) continue;
+    bool offers_scram = false;
+    bool offers_cleartext = false;
+    for (const std::string_view name : kAuthMechanisms) {
+      if (listener.disabled_auth_mechanisms.contains(std::string(name))) continue;
+      (name.starts_with("SCRAM") ? offers_scram : offers_cleartext) = true;
+      if (name.starts_with("SCRAM")) scram.insert(name);
+    }
+    if (!offers_scram) continue;
+    addresses.push_back(listener.address.ToString());
+    all_offer_cleartext &= offers_cleartext;
   }
-  if (scram.empty()) return;
+  if (addresses.empty()) return;
+  const bool is_one = addresses.size() == 1;
   out->Add(NodeSubject(node),
            {Verdict::kWarn,
             "login",
-            format("{} offers SCRAM, which {} imported or directory user{} cannot use; add "
-                   "`disabled_auth_mechanisms: [\"{}\"]` to that listener{}",
-                   listener.address.ToString(), cleartext_users, cleartext_users == 1 ? "" : "s",
-                   fmt::join(scram, "\", \""), offers_cleartext ? "" : ", and allow PLAIN"),
+            format("{} offer{} SCRAM, which {} imported or directory user{} cannot use; add {} to "
+                   "`disabled_auth_mechanisms` of {}{} in the exported cluster file, and apply it",
+                   fmt::join(addresses, ", "), is_one ? "s" : "", cleartext_users,
+                   cleartext_users == 1 ? "" : "s", format("\"{}\"", fmt::join(scram, "\", \"")),
+                   is_one ? "that listener" : "these listeners",
+                   all_offer_cleartext ? "" : ", and allow PLAIN,"),
             {}},
            "holdfast export");
 }
@@ -168,8 +181,7 @@ void Doctor::Inspect(const std::string& destination, Diagnosis* out) const {
   InspectTrustFiles(self_, parts_.settings.resolver, out);
   for (const ListenerSettings& one : parts_.settings.listeners) InspectOldDevices(self_, one, out);
   const size_t cleartext_users = CountCleartextUsers(*parts_.records.Current());
-  for (const ListenerSettings& one : parts_.settings.listeners)
-    InspectScram(self_, one, cleartext_users, out);
+  InspectScram(self_, parts_.settings, cleartext_users, out);
   InspectConnectionLimits(parts_, out);
   const auto accepts_mail = [](const admin::ClusterNode& one) { return !one.store_only(); };
   CheckPolicyServers(parts_, std::ranges::count_if(cluster.nodes(), accepts_mail) > 1, out);

@@ -207,6 +207,50 @@ ExplainQuestion QuestionAbout(const admin::RecipientStatus& recipient,
   return question;
 }
 
+// Narrows the filter to the sender's domain, or else to the user, and returns its name. Empty if
+// the question has neither, or is about forwarded mail, which is queued under its original sender.
+std::string SelectOwnMail(const ExplainQuestion& question, admin::QueueFilter* filter) {
+  if (question.vouched == MailTrust::kNobody) return "";
+  if (question.sender) {
+    const size_t at = question.sender->rfind('@');
+    filter->set_sender(at == std::string::npos ? "<>" : question.sender->substr(at));
+    return filter->sender();
+  }
+  filter->set_user(UserName(question.user));
+  return filter->user().empty() ? "" : "user " + filter->user();
+}
+
+// An entry has the reply of its first pending destination only.
+bool HasAnswerFrom(const admin::QueueEntry& entry, const std::string& destination) {
+  return !entry.last_status().empty() &&
+         DomainOfDestination(entry.destination()) == DomainOfDestination(destination);
+}
+
+// The list must not be empty.
+const admin::QueueEntry& LatestAnswered(const admin::QueueListResponse& list,
+                                        const std::string& destination) {
+  const auto rank = [&destination](const admin::QueueEntry& one) {
+    return std::pair(HasAnswerFrom(one, destination), one.accepted().seconds());
+  };
+  return *std::max_element(list.messages().begin(), list.messages().end(),
+                           [&rank](const auto& a, const auto& b) { return rank(a) < rank(b); });
+}
+
+std::string RetryAdvice(const std::string& queue_id, const admin::RecipientStatus& recipient,
+                        const WaitText& wait) {
+  const admin::Delay& delay = wait.delay;
+  const bool is_paused = delay.kind() == admin::Delay::PAUSE;
+  // A retry overrides neither an operator's pause nor a limit of the policy.
+  if ((is_paused && !delay.automatic()) || !delay.setting().empty()) return "";
+  if (!is_paused && (wait.advice == kAdaptiveLimitAdvice ||
+                     ParseOutcomeRule(recipient.outcome_rule()) == OutcomeRule::kThrottled)) {
+    return format(
+        "no action needed; `holdfast queue retry {}` would reset the receiver's adaptive limit",
+        queue_id);
+  }
+  return format("run `holdfast queue retry {}` to retry it now", queue_id);
+}
+
 class ExplainService final : public AdminMethods<admin::Explain> {
  public:
   explicit ExplainService(const ExplainServiceParts& parts) : parts_(parts) {}
@@ -254,17 +298,24 @@ absl::Status ExplainService::AddQueueLines(const AdminCall& call, const ExplainQ
     admin::QueueListResponse waiting;
     HOLDFAST_RETURN_IF_ERROR(parts_.queue.ListUnchecked(call, list, &waiting));
     if (waiting.messages().empty()) continue;
-    const auto latest = std::max_element(
-        waiting.messages().begin(), waiting.messages().end(), [](const auto& a, const auto& b) {
-          return std::pair(!a.last_status().empty(), a.accepted().seconds()) <
-                 std::pair(!b.last_status().empty(), b.accepted().seconds());
-        });
-    AddLine("queue",
-            format("{}{} for {} in the queue", waiting.messages_size(),
-                   waiting.next_page_token().empty() ? "" : " or more",
-                   by_recipient ? question.recipient : question.destination),
-            format("`holdfast queue why {}`", latest->queue_id()), response);
-    parts_.explainer.AddLastAnswer(latest->last_status(), "", response);
+    std::string text = format("{}{} for {} in the queue", waiting.messages_size(),
+                              waiting.next_page_token().empty() ? "" : " or more",
+                              by_recipient ? question.recipient : question.destination);
+    // A reply to another sender's mail may be about that sender.
+    admin::QueueListResponse own;
+    const std::string whose = SelectOwnMail(question, list.mutable_filter());
+    if (!whose.empty()) HOLDFAST_RETURN_IF_ERROR(parts_.queue.ListUnchecked(call, list, &own));
+    const bool is_of_others = !whose.empty() && own.messages().empty();
+    const admin::QueueEntry& latest =
+        LatestAnswered(own.messages().empty() ? waiting : own, question.destination);
+    const bool has_answer = !is_of_others && HasAnswerFrom(latest, question.destination);
+    if (is_of_others && own.next_page_token().empty()) text += format(", none from {}", whose);
+    if (has_answer) {
+      text += format("; the last answer is for mail from {}",
+                     latest.sender().empty() ? "<>" : latest.sender());
+    }
+    AddLine("queue", text, format("`holdfast queue why {}`", latest.queue_id()), response);
+    if (has_answer) parts_.explainer.AddLastAnswer(latest.last_status(), "", response);
     break;
   }
   return absl::OkStatus();
@@ -369,9 +420,7 @@ absl::Status ExplainService::WhyHere(const AdminCall& call, const admin::WhyRequ
               next <= parts_.clock.Now()
                   ? format("{} {}", attempt, wait.text.empty() ? "is due" : wait.text)
                   : format("{} at {}", attempt, TimeText(recipient.next_attempt())),
-              next <= parts_.clock.Now()
-                  ? ""
-                  : format("run `holdfast queue retry {}` to retry it now", request.queue_id()),
+              next <= parts_.clock.Now() ? "" : RetryAdvice(request.queue_id(), recipient, wait),
               &one, next > parts_.clock.Now() ? std::optional(next) : std::nullopt);
     }
   }

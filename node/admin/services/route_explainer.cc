@@ -43,6 +43,15 @@ struct Limits {
   Remedy resume = {"action list"};
 };
 
+// Whether a backoff is that of a receiver which answers, but asks for less mail.
+bool IsThrottled(const queue::PermitWait& wait, const PolicySnapshot& policy) {
+  using Why = queue::PermitWait::Why;
+  if (wait.why != Why::kBackoff && wait.why != Why::kProbe) return false;
+  return !wait.scope.empty() ||
+         smtp::ClassifyReply(smtp::RecordedReply(wait.answer, ""), policy.settings().reply_rules)
+                 .cause == smtp::ReplyCause::kRate;
+}
+
 // Runs on the apply context. `mailer` is null for any sender.
 Limits LookUp(ShareExchange& shares, const PolicySnapshot& policy, const std::string& destination,
               const queue::Originator* mailer, const Clock& clock, const FeatureLevel& level) {
@@ -52,6 +61,7 @@ Limits LookUp(ShareExchange& shares, const PolicySnapshot& policy, const std::st
   const ShareExchange::Waiting waiting = shares.WaitOf(destination, mailer);
   found.wait = TextOf(waiting.key, waiting.wait, clock.Now(), clock.SinceBoot());
   found.why = waiting.wait.why;
+  if (IsThrottled(waiting.wait, policy)) found.wait.advice = kAdaptiveLimitAdvice;
   if (const Pause* const pause =
           PauseOf(policy, shares.next_hops(), destination, mailer, clock.Now())) {
     found.resume = pause->mail.Resume();

@@ -226,7 +226,9 @@ bool Pause::Covers(PausedKind of, std::string_view name, uint16_t port) const {
   return place == "*" || (place.starts_with('.') && name.ends_with(place));
 }
 
-std::string Pause::Because() const { return format("{} ({})", reason, actor); }
+std::string Pause::Because() const {
+  return format("{} ({})", reason, actor == kPausedByNode ? "automatic" : actor);
+}
 
 std::shared_ptr<const Pauses> ReadPauses(const RecordSnapshot& records) {
   std::vector<Pause> pauses;

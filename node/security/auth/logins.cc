@@ -57,6 +57,19 @@ bool IsAllowedNetwork(const record::User& user, const smtp::IpAddress& client) {
          });
 }
 
+// For the log. An unknown name may be a mistyped password, so this repeats only stored text: the
+// name of a user who may send as that address.
+std::string DescribeUnknownName(const RecordSnapshot& records, const std::string& name) {
+  const size_t at = name.rfind('@');
+  if (at == std::string::npos) return "no such user";
+  const std::string local_part = name.substr(0, at);
+  const std::optional<record::User> user = FindUser(records, local_part);
+  const auto allows = [&](const std::string& one) { return one == name || one == name.substr(at); };
+  if (!user || std::ranges::none_of(user->senders(), allows))
+    return "no such user; the name has a domain";
+  return format("no such user; the name is an address of the user {}", local_part);
+}
+
 }  // namespace
 
 // The password with which a session has authenticated; see LoginStep::is_valid.
@@ -157,7 +170,8 @@ class Logins::Exchange final : public smtp::LoginExchange {
   // Set once the client has sent the user name.
   AuthThrottle::Try try_;
   absl::Duration wait_;
-  std::string name_;  // Empty: no such user.
+  std::string name_;          // Empty: no such user.
+  std::string unknown_name_;  // See DescribeUnknownName().
   std::optional<record::User> user_;
   record::UserKeys keys_;
   std::optional<record::PasswordKeys> matched_;  // By a password in the clear.
@@ -267,6 +281,7 @@ bool Logins::Exchange::Learn(const std::string& user) {
     keys_.set_iterations(kScramIterations);
   }
   if (name_.empty()) {
+    unknown_name_ = DescribeUnknownName(*records_, name);
     try_.user = kNobodysMark + absl::BytesToHexString(ToAbsl(HmacSha256(keys_.salt(), "guard")))
                                    .substr(0, kUnknownUserHashBytes);
   }
@@ -450,7 +465,8 @@ smtp::LoginStep Logins::Exchange::Refuse(std::string_view why, const smtp::Reply
       {{try_.unnamed ? "proxy" : "client", try_.client.ToString()},
        {"user", name_},
        {"mechanism", mechanism_},
-       {"reason", why}});
+       {"reason", why},
+       {"detail", unknown_name_}});
   smtp::LoginStep step;
   step.refusal = reply;
   step.failed_user = name_;

@@ -66,7 +66,7 @@ struct Choice {
     }
     verb->add_option_function<std::string>(
             "--state", [this](const std::string& name) { filter.set_state(States().at(name)); },
-            "only messages in this state")
+            "only messages in this state; active ones may wait for a limit or a pause")
         ->check(CLI::IsMember(States()));
     verb->add_option_function<std::string>(
         "--older-than",
@@ -161,7 +161,7 @@ void AddSummary(CLI::App* queue, Session& session) {
       "--by-sender", [request] { request->set_by_sender(true); }, "count by sender domain instead");
   verb->add_option_function<std::string>(
           "--state", [request](const std::string& name) { request->set_state(States().at(name)); },
-          "count only messages in this state")
+          "count only messages in this state; active ones may wait for a limit or a pause")
       ->check(CLI::IsMember(States()));
   verb->footer(
       "Examples:\n  holdfast queue summary\n  holdfast queue summary --state held --limit 10");

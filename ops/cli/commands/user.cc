@@ -199,7 +199,9 @@ std::string UserStateText(const admin::User& user) {
 
 void AddListVerb(CLI::App* user, Session& session) {
   CLI::App* const verb = user->add_subcommand("list", "List users");
-  verb->footer("Examples:\n  holdfast user list");
+  verb->footer(
+      "SENT TO is the use of a rate limit. `holdfast stats --by user` counts all mail.\n"
+      "Examples:\n  holdfast user list");
   session.OnRun(verb, [&session] {
     admin::UserListResponse response;
     if (!session.Call(&UserStub::UserList, admin::UserListRequest(), &response)) return;
@@ -215,6 +217,12 @@ void AddListVerb(CLI::App* user, Session& session) {
     for (const admin::User& one : response.users()) add(one, UserStateText(one));
     for (const admin::User& one : response.clients()) add(one, "client defined in the policy");
     table.Print(session.out());
+    const auto is_unlimited = [](const admin::User& one) { return one.rights().limit().empty(); };
+    if (std::ranges::any_of(response.users(), is_unlimited) ||
+        std::ranges::any_of(response.clients(), is_unlimited)) {
+      session.err() << "note: SENT TO is counted only under a rate limit; `holdfast stats --by "
+                       "user` shows what each user has sent\n";
+    }
   });
 }
 
@@ -261,9 +269,9 @@ void AddUserShow(CLI::App* user, Session& session) {
       line("sends as", ListOr(one.rights().senders(), "anybody"));
       line("networks", ListOr(one.rights().networks(), "anywhere"));
       line("contact", one.rights().contact());
-      if (!one.rights().limit().empty()) {
-        line("sent to", format("{} recipients", UseText(one)));
-      }
+      line("sent to", one.rights().limit().empty()
+                          ? format("see `holdfast stats --by user --name {}`", one.name())
+                          : format("{} recipients", UseText(one)));
       if (one.rights().has_message_bytes_max()) {
         line("message size", format("at most {} bytes", one.rights().message_bytes_max()));
       }

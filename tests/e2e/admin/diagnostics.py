@@ -140,13 +140,15 @@ def each_reason_for_waiting() -> None:
             sink.refuse("google.test", "421 4.7.28 an unusual rate of unsolicited mail. a1b2 - gsmtp")
             slowed, _ = send(node, "slowed", "user@google.test")
             expect_line(node, ("queue", "why", slowed), "last answer", "Google rate-limits us", "send less")
-            expect_line(node, ("queue", "why", slowed), "now", "attempt ", " at 20", f"queue retry {slowed}")
+            expect_line(node, ("queue", "why", slowed), "now", "attempt ", " at 20",
+                        f"`holdfast queue retry {slowed}` would reset")
 
             away, _ = send(node, "away", "user@away.test")
             expect_line(node, ("queue", "why", away), "last answer", "refused")
             for number in range(3):  # Several in a row that reach nobody, and the place rests.
                 send(node, f"away{number}", "user@away.test")
-            expect_line(node, ("queue", "why", away), "waits", "waits for ", "until", "refused")
+            expect_line(node, ("queue", "why", away), "waits", "waits for ", "until", "refused", "--test-route")
+            expect_line(node, ("queue", "why", away), "now", f"queue retry {away}` to retry it now")
 
             node.cli("queue", "hold", slowed, "--reason", "look first")
             expect_line(node, ("queue", "why", slowed), "now", "held: look first", f"queue release {slowed}")
@@ -165,6 +167,18 @@ def each_reason_for_waiting() -> None:
             second, _ = send(node, "second", "user@full.test")
             expect_line(node, ("queue", "why", second), "waits", "the connection limit of full.test", "connections_max")
             sink.let_go("relay.test")
+
+
+def a_throttled_sender() -> None:
+    """The receiver is reachable, and accepts other mail."""
+    with sink_module.Sink() as sink:
+        with harness.Node(harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, retry_waits=("30m",))) as node:
+            node.start()
+            sink.refuse("one.test", "421 4.7.28 an unusual rate of unsolicited mail. a1b2 - gsmtp", "back.test")
+            for number in range(8):
+                slowed, _ = send(node, f"slowed{number}", f"user{number}@one.test")
+            expect_line(node, ("queue", "why", slowed), "waits", "waits for next hop", "the limit adapts")
+            wait_until(lambda: "4.7.28" in node.cli("queue", "summary").stdout, SECONDS, "the reason in the summary")
 
 
 def any_node_may_be_asked_why() -> None:
@@ -202,6 +216,7 @@ def without_a_majority() -> None:
 
 CASES = (
     ("each reason for waiting has its sentence", each_reason_for_waiting),
+    ("a throttled sender is not told to test the route", a_throttled_sender),
     ("an answer is lost, and it is asked again", answer_lost_and_asked_again),
     ("content and audit on every node", content_and_audit_on_every_node),
     ("any node may be asked why", any_node_may_be_asked_why),

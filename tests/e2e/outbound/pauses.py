@@ -4,6 +4,7 @@ after restarts. And then all of it goes.
   ops/dev run tests/e2e/outbound/pauses.py [--only NAME]
 """
 
+import contextlib
 import sys
 import time
 
@@ -59,6 +60,9 @@ def held_by_all_nodes() -> None:
         for node in cluster.nodes:
             wait_until(lambda node=node: "\nholdfast_pauses 2" in node.http("/metrics")[1], SECONDS, "known to all")
         waiting = send_to_all(cluster, sink, "before")
+        for node in cluster.nodes:
+            said = node.cli("queue", "summary").stdout
+            expect("asked their postmaster" in said and "no SPF" in said, said)
         cluster.nodes[1].kill()
         wait_until(lambda: cluster.led(first).get(2, 0) == 0 and cluster.all_led(first), SECONDS, "others lead")
         waiting += send_to_all(cluster, sink, "killed")
@@ -88,6 +92,8 @@ def shown_where_people_look() -> None:
         identity = node.cli_json("queue", "list")["messages"][0]["queue_id"]
         said = node.cli("queue", "show", identity).stdout
         expect("their disk is full" in said, said)
+        said = node.cli("queue", "why", identity).stdout
+        expect("destination resume" in said and "queue retry" not in said, f"a retry ends no pause: {said}")
         again = node.cli("destination", "resume", FREE, check=False)
         expect(again.returncode != 0 and "is not paused" in again.stderr, f"{again}")
         for wrong in (("--for", "0s"), ("--for", "4 h"), ("--for", "31d")):
@@ -106,7 +112,7 @@ def one_sender() -> None:
             plain_mail.send(node, f"user@{domain}", f"{sender[:4]}{domain[:3]}", sender)
         arrived(sink, ["newstwo", "otheone"])
         expect_none(sink, ["newsone"])
-        for verb in (("queue", "list"), ("destination", "list"), ("status",)):
+        for verb in (("queue", "list"), ("queue", "summary"), ("destination", "list"), ("status",)):
             said = node.cli(*verb).stdout
             expect(f"sender news@{SHOP} at {PAUSED}" in said and "no SPF" in said, f"{verb}: {said}")
         wrong = node.cli("destination", "pause", "--sender", "shop", *lifted, check=False)
@@ -200,6 +206,40 @@ def refused_whatever_the_mail() -> None:
         expect(len(sink.account_parts()[0]) >= left, "fewer arrived than waited")
 
 
+@contextlib.contextmanager
+def node_with_a_refused_sender():
+    with sink_module.Sink() as sink, harness.Node(options_for(sink, retry_waits=("1h",))) as node:
+        node.start()
+        sink.refuse(PAUSED, "550 5.7.26 This mail is unauthenticated", SHOP)
+        for number in range(12):
+            plain_mail.send(node, f"user{number}@{PAUSED}", f"refused{number}", f"news@{SHOP}")
+        wait_until(lambda: f"rejects all mail from @{SHOP}" in node.cli("status").stdout, SECONDS, "a pause")
+        yield node
+
+
+def automatic_pause_has_one_time() -> None:
+    """That of the next trial, and not that at which the pause would lapse."""
+    with node_with_a_refused_sender() as node:
+        def times():
+            rows = node.cli_json("destination", "list")["destinations"] + node.cli_json("queue", "summary")["rows"]
+            delay = node.cli_json("explain", PAUSED, "--sender", f"news@{SHOP}")["delay"]
+            return [row["waits_until"] for row in rows if "pause of sender" in row["waits_for"]] + [delay["until"]]
+        wait_until(lambda: len(found := times()) == 4 and len(set(found)) == 1, SECONDS, lambda: f"alike: {times()}")
+        said = node.cli("status").stdout
+        expect("(automatic)" in said, said)
+
+
+def explain_keeps_senders_apart() -> None:
+    with node_with_a_refused_sender() as node:
+        said = node.cli("explain", f"user0@{PAUSED}", "--sender", "anna@back.test").stdout
+        expect("none from @back.test" in said and "unauthenticated" not in said, said)
+        said = node.cli("explain", PAUSED, "--user", "billing").stdout
+        expect("none from user billing" in said and "unauthenticated" not in said, said)
+        for options in ((), ("--sender", f"other@{SHOP}")):
+            said = node.cli("explain", PAUSED, *options).stdout
+            expect(f"is for mail from news@{SHOP}" in said and "\nlast answer" in said, said)
+
+
 CASES = (
     ("shown where people look", shown_where_people_look),
     ("one sender's mail waits, and all", one_sender),
@@ -208,6 +248,8 @@ CASES = (
     ("time stands still meanwhile", time_stands_still),
     ("refused whatever the mail: it waits", refused_whatever_the_mail),
     ("one sender's domain is refused: it waits alone", one_domain_is_refused),
+    ("an automatic pause has the same time in all commands", automatic_pause_has_one_time),
+    ("explain keeps senders apart", explain_keeps_senders_apart),
     ("held by all nodes, after a crash and after restarts", held_by_all_nodes),
 )
 

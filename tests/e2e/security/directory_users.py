@@ -4,6 +4,7 @@
 """
 
 import pathlib
+import re
 import sys
 import tempfile
 
@@ -49,6 +50,31 @@ def the_directory_owns_password_and_senders(node, _):
     said = node.cli("user", "import", "-", "--any-sender", input_text="anna:{PLAIN}other").stdout
     expect("exists already, from the directory `office`" in said, said)
     expect_equal(log_in(node, "Anna"), 235, "the login")
+
+
+def the_log_describes_an_unknown_name_without_repeating_it(node, _):
+    for name, detail in (("Anna@shop.example", "no such user; the name is an address of the user anna"),
+                         ("anna@hunter2", "no such user; the name has a domain"), ("hunter2", "no such user")):
+        expect_equal(log_in(node, name), 535, name)
+        line = f'user="" mechanism=PLAIN reason="wrong user or password" detail="{detail}"'
+        cases.wait_until(lambda line=line: line in node.log_text(), 10, node.log_tail)
+    expect("hunter2" not in node.log_text(), "a name that may be a password was logged")
+
+
+def a_user_without_a_limit_is_counted_in_the_statistics(node, _):
+    with smtp_auth.session(node.smtp_port, "ben", PASSWORD) as client:
+        client.sendmail("ben@shop.example", "you@far.test", "From: ben@shop.example\r\n\r\nx\r\n")
+    cases.wait_until(lambda: re.search(r"^ben +1 ", node.cli("stats", "--by", "user").stdout, re.M), 30, "ben's mail")
+    said = node.cli("user", "list").stderr
+    expect("`holdfast stats --by user`" in said, said)
+    command = re.search(r"sent to +see `holdfast (.*)`", node.cli("user", "show", "ben").stdout)
+    expect(command, "user show names no command")
+    node.cli(*command.group(1).split())
+
+
+def doctor_warns_of_scram_once_for_all_listeners(node, _):
+    said = node.cli("doctor", check=False).stdout
+    expect(said.count(" SCRAM, which") == 1 and f":{node.smtp_port}, 127.0.0.1:" in said, said)
 
 
 def a_pause_outlasts_an_absence(node, server):
@@ -102,18 +128,26 @@ def they_cannot_log_in_without_their_directory(node, _):
     expect_equal(log_in(node, "anna"), 535, "the login")
 
 
+def options_with_two_listeners(directory, sink):
+    options = smtp_auth.secured_options(directory, sink, "roles: SUBMISSION")
+    options.node_extra += f'listeners {{ address: "127.0.0.1:{harness.free_port()}" roles: SUBMISSION }}\n'
+    return options
+
+
 def main():
     counter = cases.from_arguments(__doc__)
     entries = "".join(map(entry, ("anna", "ben", "cleo", "dora")))
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, sink_module.Sink() as sink, \
             slapd.Slapd(pathlib.Path(directory, "slapd"), entries) as server, \
-            harness.Node(smtp_auth.secured_options(directory, sink, "roles: SUBMISSION")) as node:
+            harness.Node(options_with_two_listeners(directory, sink)) as node:
         node.start()
         node.cli("secret", "set", "ldap", input_text=slapd.READER_PASSWORD)
         node.apply_policy(policy_extra=node.options.policy_extra + "\n"
                           + DIRECTORY.format(url=server.url, reader=slapd.READER, base=slapd.BASE))
         node.cli("directory", "sync")
-        for case in (the_directory_owns_password_and_senders, a_pause_outlasts_an_absence,
+        for case in (the_directory_owns_password_and_senders, the_log_describes_an_unknown_name_without_repeating_it,
+                     a_user_without_a_limit_is_counted_in_the_statistics,
+                     doctor_warns_of_scram_once_for_all_listeners, a_pause_outlasts_an_absence,
                      a_local_user_replaces_one_and_inherits_nothing, apply_leaves_them_unless_the_file_has_the_name,
                      a_new_one_is_no_conflict_for_a_restore, they_cannot_log_in_without_their_directory):
             counter.run(case.__name__.replace("_", " "), case, node, server)
