@@ -135,7 +135,7 @@ void AdaptiveLimit::Slow(const Receiver& receiver, const ReceiverLease& lease,
        mail,
        deferral,
        {lease.began, !is_session && NoteRefused(feedback.mailbox) ? feedback.attempts : 0,
-        full_rate_, now - refusing_since_},
+        full_rate_, now - refusing_since_, /*is_doubted=*/false, deferral.is_doubtful()},
        last_delivery_},
       now);
   verdict->lowered_rate = lowered != nullptr && lowered->rate.rounds() == 1 &&

@@ -9,6 +9,8 @@ namespace {
 // In messages per second.
 constexpr double kFirstRate = 0.5;
 constexpr double kLowestRate = 1.0 / 60;
+// Deferrals that do not depend on the rate would lower it again and again.
+constexpr double kLowestDoubtfulRate = 0.2;
 constexpr double kGrowth = 0.3;  // With each delivery, so the rate doubles in about two seconds.
 
 // A measured rate is held for the last of these, and a closed scope waits for each in turn.
@@ -82,7 +84,8 @@ void AdaptiveRate::Lower(const Refusal& refusal, absl::Duration now) {
     const double measured = (accepted_ - 0.5 + held_ * held_seconds) / seconds;
     // A small allowance overflows while the rate is held, and only the probe shows what was lost.
     const double probed = HasHeld(now) ? rate_ / 6 : 0;
-    rate_ = held_ = std::min(std::max({measured, probed, kLowestRate}), rate_);
+    const double lowest = refusal.may_be_unrelated ? kLowestDoubtfulRate : kLowestRate;
+    rate_ = held_ = std::min(std::max({measured, probed, lowest}), rate_);
     hold_until_ = refusal.is_doubted ? now : now + kRoundWaits.back();
   } else {
     Restart();
@@ -104,7 +107,9 @@ void AdaptiveRate::OnRefusal(const Receiver& receiver, const Refusal& refusal, a
   }
   refused_at_ = now;
   refused_began_ = refusal.began;
-  const absl::Duration least = kRoundWaits.at(std::min(rounds_, kLastRound));
+  // Three such deferrals in a row may be chance.
+  const absl::Duration least =
+      kRoundWaits.at(std::min(rounds_, refusal.may_be_unrelated ? kLastRound - 1 : kLastRound));
   const absl::Duration wait = std::min(std::max(least, (now - since_) / 2), receiver.wait_max);
   if (refusal.attempts == 0 || rounds_ < kLastRound) wait_until_ = now + wait;
   if (++rounds_ > 1) repeat_until_ = now + wait + kRoundWaits[0];

@@ -6,6 +6,7 @@
 //   - The rate starts low, and doubles with deliveries until the next refusal.
 //   - The receiver's allowance is used up at each refusal, so the deliveries between two of them
 //     measure its rate. The rate stays there for about a minute, then doubles again.
+//   - A reply that may not be about rate slows mail less, because slower mail may gain nothing.
 //
 // Threads: as its owner; pure. Times are since boot.
 #pragma once
@@ -24,8 +25,9 @@ class AdaptiveRate {
     absl::Duration began;   // Its attempt.
     uint32_t attempts = 0;  // Earlier ones of that mail, if the receiver has refused it before.
     double full_rate = 0;   // For Receiver::recovery_interval.
-    absl::Duration lasted = {};  // For so long, the receiver has refused all mail.
-    bool is_doubted = false;     // It may concern a narrower scope, so its rate is not held.
+    absl::Duration lasted = {};     // For so long, the receiver has refused all mail.
+    bool is_doubted = false;        // It may concern a narrower scope, so its rate is not held.
+    bool may_be_unrelated = false;  // Deferral::is_doubtful(): it may not be about rate at all.
   };
 
   // How many messages may begin now. If none, it notes that the rate holds mail back.

@@ -368,6 +368,39 @@ TEST_F(ReceiverLimitsTest, GreylistingOfSomeMailSlowsTheRestOnlyBriefly) {
   EXPECT_GE(later.delivered + later.refused, 1100);
 }
 
+// A receiver that accepts retries at once looks like one with a rate limit.
+TEST_F(ReceiverLimitsTest, DeferralsThatDoNotDependOnTheRateNeverStallMail) {
+  for (uint64_t seed = 1; seed <= 200; ++seed) {
+    Random random(seed);
+    receiver_.id = format("mx{}", seed);
+    const double part = 0.05 + 0.4 * random.Unit();
+    absl::Duration delivered_at = limits_.now();
+    bool is_retry = false;
+    for (int attempt = 0; attempt < 200; ++attempt) {
+      const ReceiverLease lease = BeginWhenAllowed();
+      MaySend(mail_);  // The next message asks at once.
+      if (!is_retry && random.Unit() < part) {
+        is_retry = Defer(lease, kLater).wait.has_value();
+        continue;
+      }
+      const uint32_t before = std::exchange(is_retry, false) ? 1 : 0;
+      limits_.End(lease, {.delivered = true, .attempts = before, .extra_attempts = before});
+      ASSERT_LE(limits_.now() - std::exchange(delivered_at, limits_.now()), absl::Seconds(15))
+          << "seed " << seed;
+    }
+  }
+}
+
+TEST_F(ReceiverLimitsTest, AFewRefusalsInUnknownWordsCauseNoLongWait) {
+  Deliver(BeginWhenAllowed());
+  for (int i = 0; i < 2; ++i) Defer(BeginWhenAllowed(), kLater);
+  limits_.End(BeginWhenAllowed(), {.delivered = true, .attempts = 1, .extra_attempts = 1});
+  const absl::Duration began = limits_.now();
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(Defer(BeginWhenAllowed(), kLater).kind, Throttling::kRate);
+  BeginWhenAllowed();
+  EXPECT_LE(limits_.now() - began, absl::Seconds(30));
+}
+
 TEST_F(ReceiverLimitsTest, ASmarthostsUnknown421IsAboutRate) {
   receiver_.is_configured = true;
   const Deferral ended{.stage = Stage::kMail, .ends_session = true, .signature = 6};

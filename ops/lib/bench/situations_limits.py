@@ -1,6 +1,7 @@
 """Applies the limits of a situation, by the rules of tests/sim/situations/situation_run.cc. Pure."""
 
 import collections
+import random
 from collections.abc import Sequence
 
 from internet_model import Stage
@@ -33,7 +34,8 @@ class Limits:
             elif not flow or not limit.covers(flow):
                 allowed = True
             elif limit.kind == "greylisting":
-                allowed = now >= self._first_tried.setdefault(recipient, now) + limit.delay
+                allowed = (random.Random(recipient).random() >= limit.part
+                           or now >= self._first_tried.setdefault(recipient, now) + limit.delay)
             else:
                 allowed = self._take(now, number, source if limit.scope == "address" else "")
             if not allowed:

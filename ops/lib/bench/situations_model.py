@@ -59,6 +59,7 @@ class Limit:
     burst: float = 0.0
     connections: int = 0
     delay: float = 0.0
+    part: float = 1.0
     start: float = 0.0
     until: float = math.inf
 

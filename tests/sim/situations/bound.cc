@@ -66,13 +66,18 @@ class BestSender {
   double Waiting(size_t number) const {
     const Flow& flow = situation_.flows[number];
     double delay = 0;
+    double part = 0;
     for (const ReceiverLimit& limit : situation_.limits) {
-      if (limit.Covers(flow) && limit.HoldsAt(now_)) delay = std::max(delay, limit.delay);
+      if (limit.delay == 0 || !limit.Covers(flow) || !limit.HoldsAt(now_)) continue;
+      // Greylisted mail is retried on its schedule.
+      delay = std::max({delay, limit.delay, Situation::kFirstRetrySeconds});
+      part = std::max(part, limit.part);
     }
-    // Greylisted mail is retried on its schedule.
-    if (delay > 0) delay = std::max(delay, Situation::kFirstRetrySeconds);
-    const double submitted = std::floor((now_ - delay - flow.start) / flow.gap) + 1;
-    return std::clamp(submitted, 0.0, static_cast<double>(flow.messages)) - sent_[number];
+    const auto submitted_by = [&flow](double time) {
+      return std::clamp(std::floor((time - flow.start) / flow.gap) + 1, 0.0,
+                        static_cast<double>(flow.messages));
+    };
+    return part * submitted_by(now_ - delay) + (1 - part) * submitted_by(now_) - sent_[number];
   }
 
   // Sends up to `wanted` messages of a flow. Returns how many.

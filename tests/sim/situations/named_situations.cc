@@ -115,13 +115,14 @@ Situation WithAccountLimits() {
           .replies_per_100_max = 30};
 }
 
-Situation WithGreylisting() {
-  return {.name = "greylisting",
+Situation WithGreylisting(std::string name, double delay, double part) {
+  return {.name = std::move(name),
           .flows = {{.messages = 400}},
           .limits = {{.kind = ReceiverLimit::Kind::kGreylisting,
                       .stage = RemoteStep::Stage::kRcpt,
                       .reply = "451 4.7.1 Please try again later",
-                      .delay = 300}}};
+                      .delay = delay,
+                      .part = part}}};
 }
 
 }  // namespace
@@ -143,7 +144,8 @@ std::vector<Situation> Situation::Named() {
           WithoutLimit("start-50", 50, {.round_trip = 0.1}),
           WithoutLimit("start-200", 200, {.round_trip = 0.1}),
           WithoutLimit("ceiling", 4000, {.dot = 0.5}),
-          WithGreylisting()};
+          WithGreylisting("greylisting", /*delay=*/300, /*part=*/1),
+          WithGreylisting("some-deferred", /*delay=*/0.1, /*part=*/0.04)};
 }
 
 }  // namespace holdfast::raft_test

@@ -105,7 +105,9 @@ std::string DescribeLimit(const ReceiverLimit& limit) {
                                              format("domain {}", limit.subject)};
   const std::array<std::string, 3> kinds = {
       format("{:.3g} a second after a burst of {:.0f}", limit.rate, limit.burst),
-      format("{} connections", limit.connections), format("nothing new for {:.0f} s", limit.delay)};
+      format("{} connections", limit.connections),
+      format("nothing new for {:.0f} s to {:.0f} % of the mailboxes", limit.delay,
+             100 * limit.part)};
   return format("receiver {} allows {} {}, from {:.0f} s to {:.0f} s; at {}: {}", limit.receiver,
                 scopes.at(static_cast<size_t>(limit.scope)),
                 kinds.at(static_cast<size_t>(limit.kind)), limit.from, limit.until,

@@ -33,7 +33,7 @@ struct ReceiverLimit {
   enum class Kind : uint8_t {
     kRate,         // A token bucket. Without a rate it is a quota, and without a burst a closure.
     kConnections,  // The oldest sessions are served.
-    kGreylisting,  // A mailbox is deferred for `delay` after its first attempt.
+    kGreylisting,  // `part` of the mailboxes are deferred for `delay` after their first attempt.
   };
   // What the limit counts together. All but kAddress count the mail of all nodes.
   enum class Scope : uint8_t { kAddress, kAccount, kSenderDomain, kRecipientDomain };
@@ -50,6 +50,7 @@ struct ReceiverLimit {
   double burst = 0;  // Messages.
   uint32_t connections = 0;
   double delay = 0;
+  double part = 1;
   double from = 0;
   double until = INFINITY;
 

@@ -66,6 +66,7 @@ std::string LimitAsJson(const ReceiverLimit& limit) {
                      {"burst", JsonValue(limit.burst)},
                      {"connections", JsonValue(limit.connections)},
                      {"delay", JsonValue(limit.delay)},
+                     {"part", JsonValue(limit.part)},
                      {"start", JsonValue(limit.from)},
                      {"until", JsonValue(limit.until)}});
 }

@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "base/random.h"
 #include "base/text.h"
 #include "tests/sim/default_cluster.h"
 #include "tests/sim/mail_clients.h"
@@ -121,7 +122,8 @@ class SituationSim final : DefaultCluster, RemoteScript {
     }
     if (token == 0 || !limit.Covers(situation_.flows[messages_.at(token - 1).first])) return true;
     if (limit.kind == ReceiverLimit::Kind::kGreylisting) {
-      return now() >= first_seen_.try_emplace(token, now()).first->second + limit.delay;
+      return Random(situation_.seed << 32 | token).Unit() >= limit.part ||
+             now() >= first_seen_.try_emplace(token, now()).first->second + limit.delay;
     }
     Bucket& bucket = buckets_[{number, by_address ? step.source.value() : 0}];
     const double idle = now() - std::exchange(bucket.filled_at, now());
