@@ -13,6 +13,7 @@
 #include "node/lists/recipient_list.h"
 #include "node/objects/credentials.h"
 #include "smtp/protocol/address.h"
+#include "smtp/protocol/address_extension.h"
 
 namespace holdfast::node {
 namespace {
@@ -46,19 +47,19 @@ bool IsUnusableAddress(const lists::ListAddress& address) {
 }  // namespace
 
 void DirectoryNotes::Add(std::string_view reason, std::string_view example) {
-  auto& [count, first] = reasons_[std::string(reason)];
-  if (count++ > 0) return;
-  first = MendUtf8(example.substr(0, 300));
-  std::ranges::replace_if(first, IsAsciiControl, '?');
+  constexpr uint64_t kExamplesMax = 5;
+  auto& [count, examples] = reasons_[std::string(reason)];
+  if (++count > kExamplesMax) return;
+  examples.push_back(MendUtf8(example.substr(0, 300)));
+  std::ranges::replace_if(examples.back(), IsAsciiControl, '?');
 }
 
 std::vector<std::string> DirectoryNotes::Sentences() const {
   std::vector<std::string> all;
-  all.reserve(reasons_.size());
   for (const auto& [reason, found] : reasons_) {
-    all.push_back(found.first == 1
-                      ? format("{}: {}", reason, found.second)
-                      : format("{}: {}, and {} more", reason, found.second, found.first - 1));
+    const auto& [count, examples] = found;
+    for (const std::string& example : examples) all.push_back(format("{}: {}", reason, example));
+    if (count > examples.size()) all.back() += format(", and {} more", count - examples.size());
   }
   return all;
 }
@@ -187,6 +188,30 @@ absl::Status DirectoryContent::Add(DirectoryPart part, const DirectorySearch& se
   if (addresses_ <= kDirectoryAddressesMax) return absl::OkStatus();
   return MakeStatus(absl::StatusCode::kFailedPrecondition,
                     "the entries have more than {} addresses", kDirectoryAddressesMax);
+}
+
+void DirectoryContent::NoteUnknownTargets(const std::string& domain, std::string_view delimiters) {
+  if (aliases.empty()) return;
+  std::vector<std::string>& known = recipients[domain];
+  std::ranges::sort(known);
+  const auto own = aliases.find(domain);
+  const auto has = [&](std::string_view name) {
+    return std::ranges::binary_search(known, name, std::less<std::string_view>()) ||
+           (own != aliases.end() && own->second.contains(std::string(name)));
+  };
+  if (has("")) return;
+  for (const auto& [alias_domain, list] : aliases) {
+    for (const auto& [name, targets] : list) {
+      for (const std::string& written : targets) {
+        const std::optional<lists::ListAddress> target = lists::ReadListAddress(written, "");
+        if (!target || target->domain != domain || smtp::IsPostmaster(target->local_part) ||
+            has(target->local_part) || has(smtp::WithoutExtension(target->local_part, delimiters)))
+          continue;
+        notes.Add("the alias target is not in the directory, so its mail may bounce",
+                  format("{} of {}@{}", written, name, alias_domain));
+      }
+    }
+  }
 }
 
 admin::RecipientList DirectoryContent::TakeList(bool of_aliases, const std::string& domain) {

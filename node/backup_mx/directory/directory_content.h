@@ -29,14 +29,14 @@ inline constexpr size_t kDirectorySendersMax = 1000;  // Of one user; further on
 
 enum class DirectoryPart { kRecipients, kAliases, kUsers };
 
-// Counts what was skipped for each reason, and keeps one example.
+// Counts what was skipped for each reason, and keeps the first examples.
 class DirectoryNotes {
  public:
   void Add(std::string_view reason, std::string_view example);
   std::vector<std::string> Sentences() const;
 
  private:
-  std::map<std::string, std::pair<uint64_t, std::string>, std::less<>> reasons_;
+  std::map<std::string, std::pair<uint64_t, std::vector<std::string>>, std::less<>> reasons_;
 };
 
 struct DirectoryUser {
@@ -50,6 +50,9 @@ class DirectoryContent {
   // What the search has to ask for.
   static std::vector<std::string> AttributesOf(DirectoryPart part, const DirectorySearch& search);
   absl::Status Add(DirectoryPart part, const DirectorySearch& search, const LdapEntry& entry);
+  // Notes each target in `domain` that is neither among its recipients nor an alias. Call it
+  // before TakeList(). `delimiters` begin an address extension.
+  void NoteUnknownTargets(const std::string& domain, std::string_view delimiters);
   // Moves a domain's aliases or recipients out, for a ListLoad.
   admin::RecipientList TakeList(bool of_aliases, const std::string& domain);
 

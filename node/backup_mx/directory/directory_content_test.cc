@@ -27,6 +27,23 @@ class DirectoryContentTest : public ::testing::Test {
   DirectoryContent content_;
 };
 
+TEST_F(DirectoryContentTest, UnknownAliasTargetsAreNoted) {
+  Add(DirectoryPart::kRecipients, {"uid=x", {{"mail", {"zoe@a.example", "anna@a.example"}}}});
+  Add(DirectoryPart::kAliases,
+      {"cn=all",
+       {{"mail", {"all@a.example"}},
+        {"target", {"anna+x", "Zoe", "all", "postmaster", "left", "far@other.example"}}}});
+  content_.NoteUnknownTargets("a.example", "+");
+  EXPECT_THAT(content_.notes.Sentences(),
+              ElementsAre(HasSubstr("left@a.example of all@a.example")));
+}
+
+TEST_F(DirectoryContentTest, AReasonHasFiveExamples) {
+  for (int i = 1; i <= 7; ++i) content_.notes.Add("why", format("{}", i));
+  EXPECT_THAT(content_.notes.Sentences(),
+              ElementsAre("why: 1", "why: 2", "why: 3", "why: 4", "why: 5, and 2 more"));
+}
+
 TEST_F(DirectoryContentTest, AddressesAreNormalizedAndOtherDomainsIgnored) {
   Add(DirectoryPart::kRecipients,
       {"uid=x",

@@ -49,6 +49,12 @@ bool IsPartitionOfActiveDirectory(std::string_view url) {
       [url](const char* name) { return url.find(name) != std::string_view::npos; });
 }
 
+// These are the standard ports of LDAP and of a global catalog over TLS.
+bool LacksImplicitTls(std::string_view url) {
+  if (url.ends_with('/')) url.remove_suffix(1);
+  return url.starts_with("ldap://") && (url.ends_with(":636") || url.ends_with(":3269"));
+}
+
 absl::Status OpenDirectory(const DirectorySettings& directory, const DirectoryServer& server,
                            const RecordStore& records, LdapClient& client) {
   if (directory.bind_dn.empty()) return client.Open(server, directory.authority_file, "", "");
@@ -107,7 +113,8 @@ class DirectoryCopy {
       content_ = {};
       const absl::Status status = ReadServer(server);
       if (status.ok()) return status;
-      errors.push_back(format("{}: {}", server.url, Message(status)));
+      errors.push_back(format("{}: {}{}", server.url, Message(status),
+                              LacksImplicitTls(server.url) ? " (this port needs ldaps://)" : ""));
       if (absl::IsUnauthenticated(status))
         return absl::FailedPreconditionError(errors.back() + "; check bind_dn and its secret");
       if (absl::IsUnavailable(status)) code = status.code();
@@ -170,9 +177,12 @@ class DirectoryCopy {
          (aliases ? directory_->aliases : directory_->recipients)->domains) {
       const HostedDomain* const domain = policy_->hosted_domains()->Find(name);
       if (domain == nullptr || (!aliases && !domain->has_primary())) {
-        content_.notes.Add("not a hosted domain with such a list, so skipped", name);
+        content_.notes.Add(domain == nullptr ? "not a hosted domain, so nothing is copied for it"
+                                             : "the domain has no primary, so it has no recipients",
+                           name);
         continue;
       }
+      if (!aliases) content_.NoteUnknownTargets(name, domain->profile->recipient_delimiter);
       HOLDFAST_RETURN_IF_ERROR(load.Add(content_.TakeList(aliases, name)));
     }
     HOLDFAST_RETURN_IF_ERROR(load.Check());

@@ -29,6 +29,7 @@ ENTRIES = "".join([
     person("cleo", "cleo@shop.example", password=PASSWORD), person("dora", "dora@shop.example", password=PASSWORD),
     person("robot", password=PASSWORD), person("printer", "printer@shop.example", password=PASSWORD),
     alias("sales", "anna", "ben@shop.example", "|/bin/sh"), alias("ping", "pong"), alias("pong", "ping"),
+    alias("gone", "left"),
     *(person(name, f"{name}@{DOMAIN}") for name in STAFF)])
 
 
@@ -67,7 +68,8 @@ def the_guide_copies_recipients_and_aliases(site):
     expect(slapd.UNLIMITED.split(maxsplit=1)[1] in guide.block(PAGE, "olcLimits"), "the guide has the tested limit")
     said = world.follow_guide(EXAMPLE, slapd.READER_PASSWORD)
     for text in ("1,106 from 1,106 entries", "`not an address` of uid=ben", "no address, so no login: uid=robot",
-                 "`|/bin/sh` of cn=sales", "deferred: ping@shop.example", "has the name, so no login: printer"):
+                 "`|/bin/sh` of cn=sales", "deferred: ping@shop.example", "deferred: pong@shop.example",
+                 "may bounce: left@shop.example of gone@shop.example", "has the name, so no login: printer"):
         expect(text in said, f"no `{text}` in:\n{said}")
     connections = site.wires[0].connections
     want = {"ANNA": 250, "a.berg+news": 250, STAFF[-1]: 250, "call": 550, "nobody": 550, "ping": 451}
@@ -113,7 +115,7 @@ def a_failed_or_partial_read_changes_nothing(site):
 
 def an_implausible_read_needs_force(site):
     site.server.start(slapd.UNLIMITED + "\naccess to attrs=rfc822MailMember by * none")
-    site.failed_sync("all 2 aliases would be removed")
+    site.failed_sync("all 3 aliases would be removed")
     site.server.start(slapd.UNLIMITED + "\naccess to attrs=mail,proxyAddresses by * none")
     site.failed_sync("would shrink from 1107 to 0", "4 of 4 users would be suspended", "--force")
     site.server.start()
