@@ -317,7 +317,7 @@ class Setup {
     const SetupAnswers& all = request_.answers;
     if (all.role == "backup-mx" && all.hosted_domains) {
       steps_.Say("Domain",
-                 all.relay_meanwhile
+                 all.relay_meanwhile && !IsForwarderOnly(all)
                      ? "Recipient verification and backscatter protection are not in effect "
                        "yet. When the node runs, run this command again."
                      : kAgain,
@@ -523,7 +523,8 @@ void AddOptions(CLI::App* setup, SetupRequest& request) {
       ->delimiter(',');
   setup->add_option("--next-hop", answers.next_hop,
                     "deliver to this host instead of the MX hosts: a provider's relay, or the "
-                    "primary server of a backup MX, such as smtp.example.net:587");
+                    "primary server of a backup MX, such as smtp.example.net:587; `none` for "
+                    "domains that have only aliases");
   setup->add_option(
       "--listen", answers.listen,
       "SMTP listen address; default: port 25, on loopback only unless there are other clients");

@@ -338,8 +338,10 @@ bool AddBackupDomains(Steps& steps, const SetupAnswers& answers, const SetupAnsw
     if (steps.dry_run()) continue;
     admin::HostedChangeResponse response;
     if (!session.Call(&Hosted::HostedAdd, request, &response)) return false;
-    steps.Say("Domain", format("{} is hosted; mail goes to {}", domain,
-                               answers.next_hop.empty() ? "its MX hosts" : settings.primary()));
+    const std::string target = IsForwarderOnly(answers)   ? "the targets of its aliases"
+                               : answers.next_hop.empty() ? "its MX hosts"
+                                                          : settings.primary();
+    steps.Say("Domain", format("{} is hosted; mail goes to {}", domain, target));
   }
   return true;
 }

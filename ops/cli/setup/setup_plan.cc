@@ -69,7 +69,7 @@ std::string BackupMxText(const SetupAnswers& answers) {
         "# forged senders get no bounces, and mail waits for up to 30 days.\n"
         "domain_profiles {{ name: {} verify: ASK_PRIMARY dsn: AUTHENTICATED expiry: \"30d\" }}\n",
         Quoted(kSetupProfile));
-    if (!answers.relay_meanwhile) return text;
+    if (!answers.relay_meanwhile || IsForwarderOnly(answers)) return text;
   }
   text +=
       "\n"
@@ -212,7 +212,12 @@ std::string PolicyText(const SetupAnswers& answers) {
   return text;
 }
 
+bool IsForwarderOnly(const SetupAnswers& answers) {
+  return answers.role == "backup-mx" && answers.hosted_domains && answers.next_hop == "none";
+}
+
 std::string PrimaryOf(const SetupAnswers& answers, const std::string& domain) {
+  if (IsForwarderOnly(answers) && !domain.empty()) return answers.next_hop;
   return answers.next_hop.empty() ? domain : HopText(answers.next_hop);
 }
 

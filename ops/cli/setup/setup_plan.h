@@ -23,6 +23,8 @@ std::string PolicyText(const SetupAnswers& answers);
 
 // The profile in PolicyText() for the hosted domains of a backup MX.
 inline constexpr std::string_view kSetupProfile = "backup";
+// Whether the domains have only aliases, and no primary: `--next-hop none`.
+bool IsForwarderOnly(const SetupAnswers& answers);
 // The primary of such a domain: the next hop, or else the domain's MX hosts.
 std::string PrimaryOf(const SetupAnswers& answers, const std::string& domain);
 // Its contact for outage warnings: the postmaster, unless that address is in one of the domains.

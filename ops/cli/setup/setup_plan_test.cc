@@ -82,6 +82,16 @@ TEST(SetupPlanTest, TheRecipientDelimiterCanBeOmittedForAnOlderCluster) {
   EXPECT_EQ(PolicyText(answers).find("recipient_delimiter"), std::string::npos);
 }
 
+TEST(SetupPlanTest, TheNextHopNoneIsNoHost) {
+  SetupAnswers answers = PlanAnswers();
+  answers.role = "backup-mx";
+  answers.domains = {"example.org"};
+  answers.next_hop = "none";
+  answers.relay_meanwhile = true;
+  EXPECT_EQ(PrimaryOf(answers, "example.org"), "none");
+  EXPECT_FALSE(HasRelayDomain(PolicyText(answers)));
+}
+
 TEST(SetupPlanTest, ABackupMxVerifiesRecipientsUnlessAnEarlierReleaseSetItUp) {
   SetupAnswers answers = PlanAnswers();
   answers.role = "backup-mx";
