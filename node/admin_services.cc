@@ -344,7 +344,8 @@ void AdminServices::AddServices() {
   services_.push_back(MakeSecretService({node_.env(), *node_.records, node_.cluster->beats()}));
   services_.push_back(MakePauseService(*node_.records, state_.level, state_.policy, clock_,
                                        node_.relay->actions()));
-  services_.push_back(MakeHostedService(node_.relay->recipients(), clock_));
+  services_.push_back(
+      MakeHostedService(node_.relay->recipients(), node_.forwarding->bounces, clock_));
   services_.push_back(MakeDirectoryService(*directories_));
   services_.push_back(MakeUserService(
       {node_.env(), *node_.records, node_.relay->tables(), node_.limits.rates(),

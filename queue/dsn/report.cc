@@ -264,7 +264,12 @@ class Builder {
 
   void Explanation(const ReportRecipient& recipient) {
     const auto say = [this](std::string_view text) { AppendWrapped(text, 4, report_.bytes); };
-    const std::string domain = Clean(DomainOf(recipient.address));
+    const std::string domain =
+        Clean(recipient.is_alias ? kHiddenDomain : DomainOf(recipient.address));
+    if (recipient.is_alias) {
+      say("This address is an alias. The following concerns one of the addresses to which it "
+          "forwards mail; any others are not affected.");
+    }
     if (recipient.verdict == Verdict::kOperator) return;  // The reason given says it all.
     if (recipient.verdict == Verdict::kInDoubt) {
       return say(

@@ -52,6 +52,9 @@ enum class ReplyTopic {
   kServer,
 };
 
+// Stands for the domain of an alias's target.
+inline constexpr std::string_view kHiddenDomain = "[hidden]";
+
 struct ReportRecipient {
   std::string address;   // As in RCPT TO.
   std::string orcpt;     // As received (xtext), or empty.
@@ -64,6 +67,7 @@ struct ReportRecipient {
   absl::Time retry_until = absl::InfinitePast();   // Of a delay.
   Verdict verdict = Verdict::kAnswered;
   ReplyTopic topic = ReplyTopic::kUnknown;  // Ignored if `code` is 0.
+  bool is_alias = false;  // The result is that of a target of `address`, which is not named.
 };
 
 struct ReportFacts {

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/admin_requests.h"
+#include "node/backup_mx/forwarding/srs_bounces.h"
 #include "node/backup_mx/hosted/domain_editor.h"
 #include "node/backup_mx/hosted/hosted_note.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
@@ -104,8 +105,9 @@ void JudgeUnhosted(const PolicySnapshot& policy, const smtp::Path& address,
 
 class HostedService final : public AdminMethods<admin::Hosted> {
  public:
-  HostedService(HostedRecipients& recipients, const Clock& clock)
+  HostedService(HostedRecipients& recipients, const SrsBounces& srs_bounces, const Clock& clock)
       : recipients_(recipients),
+        srs_bounces_(srs_bounces),
         parts_(recipients.parts()),
         clock_(clock),
         editor_(parts_.tables, parts_.policy) {}
@@ -376,7 +378,8 @@ class HostedService final : public AdminMethods<admin::Hosted> {
     HOLDFAST_ASSIGN_OR_RETURN(const smtp::WrittenAddress address,
                               smtp::ReadAddress(request.address()));
     const std::shared_ptr<const PolicySnapshot> policy = FreshestPolicy();
-    RecipientDecision decision = Decide(address.path);
+    std::optional<RecipientDecision> of_srs = srs_bounces_.Explain(*policy, address.path);
+    RecipientDecision decision = of_srs ? *std::move(of_srs) : Decide(address.path);
     if (!decision.hosted) JudgeUnhosted(*policy, address.path, &decision);
     if (const HostedDomain* const domain = policy->Accepting(address.path.domain_key)) {
       response->add_steps(format("{} is hosted with the primary {} and the profile {}.",
@@ -411,6 +414,7 @@ class HostedService final : public AdminMethods<admin::Hosted> {
   }
 
   HostedRecipients& recipients_;
+  const SrsBounces& srs_bounces_;
   const HostedRecipients::Parts parts_;
   const Clock& clock_;
   DomainEditor editor_;
@@ -418,8 +422,10 @@ class HostedService final : public AdminMethods<admin::Hosted> {
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> MakeHostedService(HostedRecipients& recipients, const Clock& clock) {
-  return std::make_unique<HostedService>(recipients, clock);
+std::unique_ptr<grpc::Service> MakeHostedService(HostedRecipients& recipients,
+                                                 const SrsBounces& srs_bounces,
+                                                 const Clock& clock) {
+  return std::make_unique<HostedService>(recipients, srs_bounces, clock);
 }
 
 }  // namespace holdfast::node

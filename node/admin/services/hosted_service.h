@@ -14,6 +14,9 @@ class Service;
 
 namespace holdfast::node {
 
-std::unique_ptr<grpc::Service> MakeHostedService(HostedRecipients& recipients, const Clock& clock);
+class SrsBounces;
+
+std::unique_ptr<grpc::Service> MakeHostedService(HostedRecipients& recipients,
+                                                 const SrsBounces& srs_bounces, const Clock& clock);
 
 }  // namespace holdfast::node

@@ -13,6 +13,34 @@
 #include "node/replication/control/domain_patterns.h"
 
 namespace holdfast::node {
+namespace {
+
+std::optional<smtp::Reply> SrsRefusalOf(const absl::Status& decoded) {
+  if (decoded.ok()) return std::nullopt;
+  if (absl::IsNotFound(decoded)) {
+    return smtp::Reply(550, {5, 1, 1}, smtp::RefusalReason::kUnknownRecipient,
+                       format("No such address: {}", Message(decoded)));
+  }
+  return smtp::Reply(451, {4, 3, 5}, smtp::RefusalReason::kFailed,
+                     "The SRS address cannot be verified now; try again later");
+}
+
+// A server behind this relay may make SRS addresses of its own there.
+bool SrsDomainHasMailboxes(const PolicySnapshot& policy, const std::string& domain) {
+  const HostedDomain* const hosted = policy.Accepting(domain);
+  return hosted != nullptr ? hosted->has_primary()
+                           : FindByDomain(policy.settings().relay_domains, domain) != nullptr;
+}
+
+// Null unless `to` is postmaster or abuse at an SRS domain that is not hosted.
+smtp::Path TargetOfRoleAddress(const PolicySnapshot& policy, const smtp::Path& to) {
+  const std::string key = ListKey(to.local_part);
+  if ((key != "postmaster" && key != "abuse") || policy.Accepting(to.domain_key) != nullptr)
+    return {};
+  return MailboxPath(policy.settings().postmaster_address);
+}
+
+}  // namespace
 
 class SrsBounces::Session final : public smtp::SessionCheck {
  public:
@@ -27,7 +55,7 @@ class SrsBounces::Session final : public smtp::SessionCheck {
   boost::asio::awaitable<void> Check(smtp::CheckQuestion& question) override {
     if (question.stage == smtp::CheckStage::kData) {
       question.decided_by = "SRS";
-      question.reply = RefusalOf(absl::NotFoundError("it takes only bounces"));
+      question.reply = SrsRefusalOf(absl::NotFoundError("it takes only bounces"));
       co_return;
     }
     // A later check may have refused the previous recipient.
@@ -37,12 +65,12 @@ class SrsBounces::Session final : public smtp::SessionCheck {
     if (!HasSrsPrefix(ListKey(question.rcpt.recipient.local_part)))
       co_return TakeRoleAddress(question);
     const bool is_bounce = question.mail.reverse_path.is_null();
-    const bool has_mailboxes = HasMailboxes(question.rcpt.recipient.domain_key);
+    const bool has_mailboxes = SrsDomainHasMailboxes(*Policy(), question.rcpt.recipient.domain_key);
     if (!is_bounce && has_mailboxes) co_return;
     absl::StatusOr<smtp::Path> sender = co_await Decode(question.rcpt.recipient);
     if (absl::IsNotFound(sender.status()) && has_mailboxes) co_return;
     question.decided_by = "SRS";
-    question.reply = RefusalOf(sender.status());
+    question.reply = SrsRefusalOf(sender.status());
     if (question.reply) co_return;
     if (question.rcpt.accepted > 0) co_return AskForOwnTransaction(question);
     if (!is_bounce) {
@@ -66,16 +94,6 @@ class SrsBounces::Session final : public smtp::SessionCheck {
                                  "Send each bounce in a transaction of its own");
   }
 
-  static std::optional<smtp::Reply> RefusalOf(const absl::Status& decoded) {
-    if (decoded.ok()) return std::nullopt;
-    if (absl::IsNotFound(decoded)) {
-      return smtp::Reply(550, {5, 1, 1}, smtp::RefusalReason::kUnknownRecipient,
-                         format("No such address: {}", Message(decoded)));
-    }
-    return smtp::Reply(451, {4, 3, 5}, smtp::RefusalReason::kFailed,
-                       "The SRS address cannot be verified now; try again later");
-  }
-
   std::shared_ptr<const PolicySnapshot> Policy() const {
     return source_.forwarder_.env().policy.Current();
   }
@@ -87,25 +105,12 @@ class SrsBounces::Session final : public smtp::SessionCheck {
            question.rcpt.recipient.domain_key == forwarding->domain;
   }
 
-  // A server behind this relay may make SRS addresses of its own there.
-  bool HasMailboxes(const std::string& domain) const {
-    const std::shared_ptr<const PolicySnapshot> policy = Policy();
-    const HostedDomain* const hosted = policy->Accepting(domain);
-    return hosted != nullptr ? hosted->has_primary()
-                             : FindByDomain(policy->settings().relay_domains, domain) != nullptr;
-  }
-
   void TakeRoleAddress(smtp::CheckQuestion& question) const {
-    const std::shared_ptr<const PolicySnapshot> policy = Policy();
-    const smtp::Path& to = question.rcpt.recipient;
-    const std::string key = ListKey(to.local_part);
-    const smtp::Path postmaster = MailboxPath(policy->settings().postmaster_address);
-    if ((key != "postmaster" && key != "abuse") || postmaster.is_null() || !question.relay_denied ||
-        policy->Accepting(to.domain_key) != nullptr)
-      return;
+    const smtp::Path target = TargetOfRoleAddress(*Policy(), question.rcpt.recipient);
+    if (target.is_null() || !question.relay_denied) return;
     question.relay_denied = false;
     question.redirected = true;
-    question.targets = {postmaster};
+    question.targets = {target};
   }
 
   // The secret may be newer than this node's records.
@@ -167,6 +172,27 @@ std::vector<smtp::Path> SrsBounces::TargetsOfOwnMail(const PolicySnapshot& polic
   std::vector<smtp::Path> targets = RelayOnlyTargets(sender.value_or(to), policy, tables);
   if (targets.empty() && sender.ok()) targets = {*sender};
   return targets;
+}
+
+std::optional<RecipientDecision> SrsBounces::Explain(const PolicySnapshot& policy,
+                                                     const smtp::Path& to) const {
+  const std::optional<ForwardingSettings>& forwarding = policy.settings().forwarding;
+  if (!forwarding || to.domain_key != forwarding->domain) return std::nullopt;
+  const bool has_mailboxes = SrsDomainHasMailboxes(policy, to.domain_key);
+  RecipientDecision decision;
+  decision.decided_by = "SRS";
+  if (!HasSrsPrefix(ListKey(to.local_part))) {
+    decision.targets = {TargetOfRoleAddress(policy, to)};
+    if (has_mailboxes || decision.targets.front().is_null()) return std::nullopt;
+    decision.steps.emplace_back("Mail for this address of the SRS domain goes to the postmaster.");
+    return decision;
+  }
+  const absl::StatusOr<smtp::Path> sender = forwarder_.Decode(policy.settings(), to);
+  if (absl::IsNotFound(sender.status()) && has_mailboxes) return std::nullopt;
+  decision.refusal = SrsRefusalOf(sender.status());
+  if (sender.ok()) decision.targets = {*sender};
+  decision.steps.emplace_back("An SRS address accepts only bounces, which have the null sender.");
+  return decision;
 }
 
 std::unique_ptr<smtp::SessionCheck> SrsBounces::Open(

@@ -17,6 +17,7 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -39,6 +40,10 @@ class SrsBounces final : public smtp::SessionCheckSource {
 
   // For LocalAccounts::TargetsOf(): a DSN of this cluster to an SRS address is a bounce too.
   std::vector<smtp::Path> TargetsOfOwnMail(const PolicySnapshot& policy,
+                                           const smtp::Path& to) const;
+
+  // For `recipients check`: the answer at RCPT to a bounce. nullopt: the domain's own checks decide.
+  std::optional<RecipientDecision> Explain(const PolicySnapshot& policy,
                                            const smtp::Path& to) const;
 
  private:

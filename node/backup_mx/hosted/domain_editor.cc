@@ -158,10 +158,19 @@ absl::Status DomainEditor::Add(const HostedCall& call, const admin::HostedAddReq
     if (request.domain().profile().empty())
       note("profile", before->profile_name, settings.profile_name);
     if (request.domain().contact().empty()) note("contact", before->contact, settings.contact);
+    const DomainProfile& profile =
+        policy->settings().domain_profiles->by_name.at(settings.profile_name);
+    if (settings.has_primary() && before->profile->verify == RecipientVerification::kAskPrimary &&
+        profile.verify != RecipientVerification::kAskPrimary) {
+      response->add_notes(
+          format("recipients are no longer verified at the primary, because the profile {} lacks "
+                 "verify: ASK_PRIMARY",
+                 settings.profile_name));
+    }
   } else {
     const absl::Status exists =
         absl::AlreadyExistsError(format("{} is already hosted with other settings", change.first));
-    return WithOverride(AtField("domain", exists), "replace", "; use --replace to change them");
+    return WithOverride(AtField("domain", exists), "replace", "; use --force to change them");
   }
   return Write(call, *policy, {change},
                {call.actor, "hosted add", call.reason,

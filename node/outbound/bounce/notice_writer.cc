@@ -35,9 +35,10 @@ void HideTarget(const command::Recipient& recipient, queue::ReportRecipient* out
   const size_t at = target.rfind('@');
   constexpr std::string_view kPlace = "\x01";  // Keeps the alias from the second replacement.
   ReplaceIgnoringCase(target, kPlace, &out->text);
-  ReplaceIgnoringCase(target.substr(at + 1), "[hidden]", &out->text);
+  ReplaceIgnoringCase(target.substr(at + 1), queue::kHiddenDomain, &out->text);
   ReplaceIgnoringCase(kPlace, recipient.forwarded_for(), &out->text);
   out->address = recipient.forwarded_for();
+  out->is_alias = true;
   out->remote.clear();
 }
 

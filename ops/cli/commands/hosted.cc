@@ -318,7 +318,7 @@ void PrintHostedDomains(Session& session, const admin::HostedListResponse& all, 
   }
   Table table({{"DOMAIN"},
                {"PRIMARY"},
-               {down ? "DOWN SINCE" : "PROFILE"},
+               {down ? "SINCE" : "PROFILE"},
                {down ? "FIRST EXPIRY" : "RECIPIENTS", down ? Align::kLeft : Align::kRight},
                {"WAITING", Align::kRight},
                {"SIZE", Align::kRight},

@@ -101,8 +101,9 @@ void PrintPrimaries(const admin::HostedSummary& hosted, std::ostream& out) {
                   PrimaryRemarks(one)});
   }
   const auto listed = static_cast<uint32_t>(hosted.primaries_size());
-  out << format("\nHosted domains: {}. Primaries: {}, {} down{}:\n", CountText(hosted.domains()),
-                CountText(hosted.primaries_total()), CountText(hosted.primaries_down()),
+  out << format("\nDomains with a primary: {}. Primaries: {}, {} down{}:\n",
+                CountText(hosted.domains()), CountText(hosted.primaries_total()),
+                CountText(hosted.primaries_down()),
                 listed < hosted.primaries_total() ? format(" (the first {})", listed) : "");
   table.Print(out);
 }

@@ -61,7 +61,7 @@ TEST(OverviewPrintTest, ListsHostedDomainsByPrimary) {
   std::ostringstream out;
   PrintOverview(overview, out);
   for (const char* const line :
-       {"\nHosted domains: 2,001. Primaries: 3, 1 down (the first 2):\n",
+       {"\nDomains with a primary: 2,001. Primaries: 3, 1 down (the first 2):\n",
         "\n[a.test]  down     2,000  2027-01-15 04:48:00Z     9,802  50 GiB  "
         "2027-01-15 08:00:00Z x.test  1 domain over quota; 421 ?[31m\n",
         "\n[b.test]  up           1  -  "}) {

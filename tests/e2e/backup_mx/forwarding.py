@@ -94,6 +94,9 @@ def bounces_are_checked(world):
     for forged in (address.replace("=joe", "=bob"), address[:9] + address[13:], "SRS0=" + address[13:],
                    "SRS1=@" + SRS_DOMAIN):
         expect_reply(world.offer([forged], sender=""), "550 5.1.1")
+    for one in (address, address.replace("=joe", "=bob"), f"abuse@{SRS_DOMAIN}", f"x@{SRS_DOMAIN}"):
+        said = world.node.cli("recipients", "check", one, check=False).stdout
+        expect(world.offer([one], sender="")[:9] in said, f"`recipients check` differs from RCPT: {said}")
     expect_reply(world.offer([address], sender="double-bounce@mail.example"), "250")
     with world.transaction(AUTHOR) as client:
         client.rcpt(address)
@@ -177,6 +180,7 @@ def dsns_name_the_alias_and_need_spf(world):
         world.wait_idle()
     expect(f"Final-Recipient: rfc822; {CHAIR}" in dsn and "no such user" in dsn, dsn)
     expect("anna" not in dsn and "mail.example" not in dsn.lower(), f"the target is private: {dsn}")
+    expect("is an alias" in dsn and "at club.example" not in dsn, f"the alias's own domain is blamed: {dsn}")
     expect(not any(b"Subject: forged" in one.content for one in world.hosts.taken), "backscatter")
     world.node.cli("redeliver", "--unreported", "--include", "never-known")
     expect(SRS.fullmatch(world.arrived("forged")[0][0]), "a dead letter is forwarded again")
@@ -261,6 +265,14 @@ def emergency_copies_pass_spf(world):
     world.node.cli("queue", "remove", "--destination", "down.example", "--reason", "test", "--yes")
 
 
+def the_end_of_verification_is_noted(world):
+    add = ("hosted", "add", "mixed.example", "--primary", "[198.18.97.2]", "--no-check", "--force", "--profile")
+    for profile, is_noted in (("backup", False), ("members", True), ("default", False)):
+        said = world.node.cli(*add, profile)
+        expect_equal("no longer verified" in said.stdout + said.stderr, is_noted, f"the note for {profile}")
+    world.node.cli("hosted", "remove", "mixed.example", "--reason", "test")
+
+
 def an_srs_domain_with_a_primary_keeps_its_own_addresses(world):
     with scripted_smtp.Host("198.18.97.1") as primary:
         world.node.cli("hosted", "add", SRS_DOMAIN, "--primary", primary.hop, "--no-check")
@@ -306,7 +318,8 @@ def main():
                      a_loop_ends_at_its_first_return, the_quota_counts_forwarded_mail, dsns_name_the_alias_and_need_spf,
                      the_sender_selects_no_route, our_senders_are_rewritten_and_not_signed,
                      forgeries_of_the_srs_domain_are_quarantined, refusals_harm_no_other_mail,
-                     emergency_copies_pass_spf, an_srs_domain_with_a_primary_keeps_its_own_addresses,
+                     emergency_copies_pass_spf, the_end_of_verification_is_noted,
+                     an_srs_domain_with_a_primary_keeps_its_own_addresses,
                      a_bounce_survives_a_crash_a_rotation_and_a_restore):
             counter.run(case.__name__.replace("_", " "), case, world)
     return counter.finish()
