@@ -25,6 +25,12 @@ PROVIDER_PATHS = ("/v3/mail/send", *("/v3/{domain}/" + rest for rest in (
     "messages", "messages.mime", "events", "events/{page}", "bounces", "bounces/{address}", "complaints",
     "complaints/{address}", "unsubscribes", "unsubscribes/{address}", "templates", "templates/{name}",
     "templates/{name}/versions", "templates/{name}/versions/{tag}")))
+LINK_PATHS = ("/track/open/{token}", "/track/click/{token}")
+CHART_SCHEMA = "ops/helm/holdfast/values.schema.json"
+# Subject -> the files and the pattern that have its names.
+NAMES = {"alerts": ("ops/monitoring/alerts.yml", r"- alert: (\w+)"),
+         "container": ("ops/container/holdfast-*", r"\bHOLDFAST_\w+"),
+         "problems": ("docs/reference/problems.md", r"^\| `(\w+)`")}
 MAIL_EVENTS = "event (mail)"
 FIELD = descriptor_pb2.FieldDescriptorProto
 
@@ -38,10 +44,12 @@ def commands(program):
             form = "{}{}" if "Required" in option.notes else "[{}{}]"
             items += [form.format(name, value) for name in names for value in values if "--help" not in names]
             items += [f"${note.split()[-1]}" for note in option.notes if "variable" in note]
+            items += [f"{name}:{note.split()[1]}" for name in names for note in option.notes
+                      if re.fullmatch(r"Default: \S+", note)]
         yield f"command {' '.join(command.path)}", items
 
 
-def exit_codes(node):
+def exit_codes(node, level):
     """Stops the node."""
     def daemon(config):
         return subprocess.run([harness.find_binary(DAEMON), "--config", str(config), "--check"], capture_output=True,
@@ -52,6 +60,10 @@ def exit_codes(node):
 
     yield "exit holdfast", [f"done={cli('queue', 'list')}", f"failed={cli('policy', 'show', '--version', '99')}",
                             f"usage={cli('--no-such-flag')}"]
+    if level >= 6:
+        other = node.directory / "other.textproto"
+        other.write_text('postmaster_address: "other@example.com"\n')
+        yield "exit holdfast", [f"differs={cli('policy', 'diff', str(other), '--exit-code')}"]
     yield "exit holdfastd", [f"stopped={node.terminate()}", f"valid={daemon(node.config)}",
                              f"invalid={daemon(node.log)}"]
     yield "exit holdfast", [f"unreachable={cli('queue', 'list')}"]
@@ -87,6 +99,28 @@ def protos(root):
                 for rpc in service.method]
 
 
+def json_keys(subject, schema, definitions=None):
+    """The keys and choices of a JSON schema, and of those in it. References are followed if there are `definitions`."""
+    if definitions and "$ref" in schema:
+        yield from json_keys(subject, definitions[schema["$ref"].rpartition("/")[2]], definitions)
+    if items := [*schema.get("properties", ()), *(f"={json.dumps(one)}".replace(" ", "+")
+                                                  for one in schema.get("enum", ()))]:
+        yield subject, items
+    for name, inner in schema.get("properties", {}).items():
+        yield from json_keys(f"{subject}.{name}", inner, definitions)
+    if "items" in schema:
+        yield from json_keys(subject, schema["items"], definitions)
+
+
+def names_in_files(root):
+    for subject, (files, pattern) in NAMES.items():
+        for path in root.glob(files):
+            yield subject, re.findall(pattern, path.read_text(), re.M)
+    for path in root.glob(CHART_SCHEMA):
+        schema = json.loads(path.read_text())
+        yield from json_keys("helm values", schema, schema["definitions"])
+
+
 def api_routes(port):
     def ask(method, path):
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
@@ -95,11 +129,17 @@ def api_routes(port):
             return response.headers, response.read()
 
     description = json.loads(ask("GET", "/v1/openapi.json")[1])
-    for path in (*description["paths"], *PROVIDER_PATHS):
+    for path in (*description["paths"], *PROVIDER_PATHS, *LINK_PATHS):
         if allowed := ask("OPTIONS", re.sub(r"\{\w+\}", "1", path))[0]["Allow"]:
             yield f"api {path}", allowed.replace(",", " ").split()
+    for path, methods in description["paths"].items():
+        for method in methods.keys() - {"parameters"}:
+            operation = methods[method]
+            yield f"api {method.upper()} {path}", [*operation["responses"], *(
+                f"?{one['name']}" for one in operation.get("parameters", ()) if one.get("in") == "query")]
     for name, schema in description["components"]["schemas"].items():
-        yield f"schema {name}", schema.get("properties", ())
+        yield f"schema {name}", ()
+        yield from json_keys(f"schema {name}", schema)
 
 
 def metrics(root, node):
@@ -136,7 +176,7 @@ def pairs(lines):
 def collect(root, level):
     """The interfaces of the sources in `root` and of their programs, which HOLDFAST_BIN names."""
     page, port = root / log_events.PAGE, harness.free_port()
-    lines = [*commands(CLI), *commands(DAEMON), *protos(root),
+    lines = [*commands(CLI), *commands(DAEMON), *protos(root), *names_in_files(root),
              *(events_of_page(page) if page.exists() else events_of_sources(root))]
     extra = f'resolver {{ forwarders: "127.0.0.1:{sample.CLOSED_PORT}" }}\n'
     extra += f'api {{ address: "127.0.0.1:{port}" }}\n' if level >= 3 else ""
@@ -145,7 +185,7 @@ def collect(root, level):
         if level >= 3:
             lines += api_routes(port)
         lines.append(("http GET", [path for path in HTTP_PATHS if node.http(path)[0] in (200, 503)]))
-        lines += [*metrics(root, node), *exit_codes(node)]
+        lines += [*metrics(root, node), *exit_codes(node, level)]
     return pairs(lines)
 
 

@@ -4,18 +4,24 @@
 
 RELEASE-interfaces.txt lists what that release added; sample_release.py writes it. A line is a subject and its items:
 
-  command   `--flag`, `--option=`, `--option=CHOICE`, `$VARIABLE`, and arguments by position; `[...]` if optional
+  command   `--flag`, `--option=`, `--option=CHOICE`, `$VARIABLE`, and arguments by position; `[...]` if optional;
+            `--option:DEFAULT`
   exit      situation=code
   message   name=number:type, with the label or the oneof. This covers the configuration and the CLI's JSON keys
   enum      name=number
   service   method(request)response
   http      paths of `http_address`
-  api       methods of a route of the HTTP API
-  schema    JSON keys of the HTTP API
+  api       methods of a route of the HTTP API; with a method, its status codes and `?parameter`
+  schema    JSON keys of the HTTP API and of webhooks, and `=CHOICE`
+  helm      the chart's values, in the same form
   metric    type and {label}
   event     fields of a log event; `event (mail)` has those that mail events share
 
-Log events, and metrics that an idle node lacks, are read from the generated pages, which other checks keep current.
+`alerts`, `problems` and `container` have the names of alerts, the kinds of problem, and the image's variables. These,
+Helm values, defaults, status codes, parameters, choices and nested keys are recorded from 0.6.0 on.
+
+Log events, problems, and metrics that an idle node lacks, are read from the generated pages, which other checks keep
+current.
 """
 
 import sys
