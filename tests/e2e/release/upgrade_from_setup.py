@@ -1,8 +1,9 @@
 """Upgrades a cluster that the last release's `setup` and `grow` made, with its default settings, under load.
 
-The cluster has rules, a route that is using its fallback, a node that has rebuilt its store, and a mailing that its
-receiver throttles, from a pool with two addresses in warm-up. Each node gets the new programs as from a package, one
-is downgraded once, and the feature level is raised. Every message must arrive once, as the rules say.
+The cluster has rules, a route that is using its fallback, a node that has rebuilt its store, hosted domains, stored
+templates, tracked links, and a mailing that its receiver throttles, from a pool with two addresses in warm-up. Each
+node gets the new programs as from a package, one is downgraded once, and the feature level is raised. All features
+are used after each step. Every message must arrive once, as the rules say.
 
   ops/dev run tests/e2e/release/upgrade_from_setup.py [--old DIR]
 """
@@ -10,10 +11,8 @@ is downgraded once, and the feature level is raised. Every message must arrive o
 import collections
 import contextlib
 import datetime
-import itertools
 import pathlib
 import shutil
-import smtplib
 import sys
 import threading
 import time
@@ -26,14 +25,17 @@ import mailings
 import netns
 import released
 import scripted_smtp
+import upgrade_hosted
+import upgrade_templates
 import upgrades
 from cases import expect, expect_equal
+from upgrade_load import Client
 
 RELEASE = released.EARLIER[-1]
-READERS = [f"reader{number}@people.test" for number in range(800)]
+READERS = [f"reader{number}@people.test" for number in range(2000)]
 WARMING = ("10.231.0.2", "10.231.0.3")
-FIRST_DAY = 2000
-MESSAGES_PER_SECOND = 2  # What the mailing's receiver accepts from each address.
+FIRST_DAY = 5000
+MESSAGES_PER_SECOND = 1  # What the mailing's receiver accepts from each address.
 THROTTLED = "421 4.7.28 Unusual rate of mail from your IP address. Mail has been temporarily rate limited"
 ARCHIVE = "journal@archive.test"
 POLICY = """
@@ -46,36 +48,6 @@ routes {{ destination: "example.org" next_hop: "{second}" }}
 pools {{ name: "marketing" addresses {{ ip: "10.231.0.1" ehlo_name: "relay1.example.com" }} {warming} }}
 streams {{ name: "news" kind: BULK pool: "marketing" unsubscribe_url: "https://relay.example.com" }}
 """
-
-
-class Client(threading.Thread):
-    """A mail server that has all nodes as its smarthost. Only the node that is `changing` may refuse, before MAIL."""
-
-    def __init__(self, nodes):
-        super().__init__(daemon=True)
-        self.accepted, self.refused, self.changing = [], [], None
-        self._nodes, self._ended = nodes, threading.Event()
-
-    def run(self):
-        for number, node in enumerate(itertools.cycle(self._nodes)):
-            if self._ended.wait(0.05):
-                return
-            may_refuse, is_begun = node is self.changing, False
-            try:
-                with contextlib.closing(smtplib.SMTP(node.address, 25, "client.test", cases.HANG_SECONDS)) as client:
-                    client.ehlo()
-                    expect_equal(client.mail("app@shop.example")[0], 250, "the reply to MAIL")
-                    is_begun, recipient = True, f"user{number}@far.test"
-                    expect_equal([client.rcpt(one)[0] for one in ("a@closed.test", recipient)], [550, 250], "RCPT")
-                    expect_equal(client.data(f"To: {recipient}\r\nSubject: x\r\n\r\nx\r\n")[0], 250, "the final dot")
-                    self.accepted.append(recipient)
-            except (OSError, cases.CaseFailed) as error:
-                if is_begun or not (may_refuse or node is self.changing):
-                    self.refused.append(f"{node.name}: {error!r}")
-
-    def stop(self):
-        self._ended.set()
-        self.join()
 
 
 class Receiver(scripted_smtp.Host):
@@ -113,7 +85,9 @@ class World:
         self.first.close()
         site.zone["people.test"] = dns_responder.Answer(((dns_responder.MX, "10 mx.people.test"),))
         site.zone["mx.people.test"] = dns_responder.Answer(((dns_responder.A, netns.HUB),))
-        self.client = Client(self.nodes)
+        self.client = Client(self.nodes, "app@shop.example", "user{}@far.test", "a@closed.test", 0.05)
+        self.hosted = upgrade_hosted.HostedDomains(stack, self)
+        self.templates = upgrade_templates.Templates(stack, self)
 
     def wait(self, condition, what):
         cases.wait_until(condition, 300, lambda: f"{what}:\n{self.node.cli('overview', check=False).stdout}", poll=0.5)
@@ -124,7 +98,8 @@ class World:
         warming = " ".join(f'addresses {{ ip: "{ip}" ehlo_name: "relay{ip[-1]}.example.com" '
                            f'warm_up {{ first_day: {FIRST_DAY} }} }}' for ip in WARMING)
         self.site.apply_policy(self.node.cli_json("policy", "show")["policy_text"] + POLICY.format(
-            archive=ARCHIVE, first=self.first.hop, second=self.second.hop, warming=warming))
+            archive=ARCHIVE, first=self.first.hop, second=self.second.hop, warming=warming)
+            + upgrade_hosted.POLICY + self.templates.policy)
         self.ports = [node.listening() for node in self.nodes]
         expect_equal(self.versions(), [RELEASE] * 3, "versions")
 
@@ -145,36 +120,40 @@ class World:
         self.mailing = mailings.send(self, mailings.list_of(READERS), "News", "--stream", "news",
                                      "--no-wait")["mailing"]["id"]
         self.wait(lambda: self.receiver.refusals and set(WARMING) <= set(self.receiver.sources), "throttling")
-        return self.mail_flows()
+        return self.mail_flows(self.node)
 
-    def mail_flows(self):
-        """New mail reaches the fallback, and the mailing continues."""
+    def mail_flows(self, changed):
+        """New mail reaches the fallback, the mailing continues, and hosted domains, templates and links work."""
         accepted, readers = len(self.client.accepted), len(self.receiver.taken)
         self.wait(lambda: set(self.client.accepted[accepted + 30:]) & set(self.second.delivered())
                   or self.client.refused, "new mail at the fallback")
         expect_equal(self.client.refused, [], "refusals")
         self.wait(lambda: len(self.receiver.taken) > readers, "the mailing continues")
         return (f"{len(self.client.accepted)} accepted; mailing at {len(self.receiver.taken)} of {len(READERS)}, "
-                f"throttled {self.receiver.refusals.total()} times")
+                f"throttled {self.receiver.refusals.total()} times; {self.hosted.check(changed)}; "
+                f"{self.templates.check()}")
 
     def restart(self, node):
-        self.client.changing = node
+        clients = (self.client, *self.hosted.clients)
+        for client in clients:
+            client.changing = node
         self.restarts += 1
         node.cli("node", "restart")
         self.site.wait_healthy()
-        self.client.changing = None
+        for client in clients:
+            client.changing = None
 
     def install(self, number, programs):
         self.nodes[number - 1].install(programs)
         self.restart(self.nodes[number - 1])
         self.wait(lambda: (self.versions()[number - 1] == RELEASE) == (programs == self.old), "its version")
         expect_equal([node.listening() for node in self.nodes], self.ports, "open ports")
-        return self.mail_flows()
+        return self.mail_flows(self.nodes[number - 1])
 
     def raise_level(self):
         upgrades.raised_by(self.node, *(["--unreleased"] if harness.NEWEST_LEVEL > upgrades.RELEASED_LEVEL else []))
         upgrades.wait_level(self.site.cluster, harness.NEWEST_LEVEL)
-        return self.mail_flows()
+        return self.mail_flows(self.node)
 
     def settings_are_unchanged(self):
         exported = self.node.cli("export").stdout
@@ -208,7 +187,7 @@ class World:
         expect_equal(sorted(self.receiver.delivered()), sorted(READERS), "its recipients")
         for address in self.node.cli_json("pool", "list")["pools"][0]["addresses"]:
             if address["ip"] in WARMING and today() == self.began:
-                [counted] = address["receivers"]
+                [counted] = [one for one in address["receivers"] if "people.test" in one["receiver"]]
                 expect_equal(int(counted["allowance_today"]), FIRST_DAY, address["ip"])
                 # An attempt counts from its intent on, also if it is throttled or a restart ends it.
                 undelivered = int(counted["sent_today"]) - self.receiver.sources[address["ip"]]
@@ -228,13 +207,17 @@ def main():
     with contextlib.ExitStack() as stack, counter.story():
         world = World(stack, old.absolute())
         steps = [(f"{RELEASE} sets up three nodes, with rules, a fallback and a pool", world.set_up),
+                 ("it stores templates, and sends tracked links", world.templates.create),
                  ("node 3 rebuilds its store", world.rebuild),
+                 ("it hosts two domains, and one primary is down", world.hosted.create),
                  ("mail takes the fallback, and the mailing is throttled", world.start_mail),
                  *((f"node {number} gets {RELEASE if programs else 'this version'}", world.install, number, programs)
                    for number, programs in ((3, None), (2, None), (3, world.old), (1, None), (3, None))),
                  ("the feature level is raised", world.raise_level),
                  ("settings and ports are unchanged", world.settings_are_unchanged),
                  ("relayed mail arrives once, as the rules say", world.relayed_mail_arrives_once),
+                 ("the primary returns, and hosted mail arrives once", world.hosted.mail_arrives_once),
+                 ("each click has one event, and an old link unsubscribes", world.templates.each_reader_counts_once),
                  ("the mailing arrives once, and the warm-up has counted it", world.the_mailing_arrives_once)]
         if not all(counter.run(*step) for step in steps):
             world.site.cluster.print_logs()
