@@ -16,6 +16,7 @@
 #include "node/inbound/streams/streams.h"
 #include "node/inbound/submit/local_submission.h"
 #include "node/outbound/suppression/unsubscribe_routes.h"
+#include "smtp/compose/draft.h"
 
 namespace holdfast::node {
 
@@ -41,6 +42,13 @@ ApiResponse QueuedAnswer(const SubmitResult& result) {
   ApiResponse response = ApiResponse::Json(202, json.End().Take());
   if (result.repeated) response.headers.emplace_back("Idempotent-Replayed", "true");
   return response;
+}
+
+// Points at the member that has the tag, which is where an expansion without the link fails.
+ApiProblem LinkProblem(const UnsubscribeLinkUse& link, const std::string& detail) {
+  const bool is_about_tag = detail.starts_with(link.tag + ": ");
+  return InvalidField(is_about_tag ? smtp::DraftErrorPointer(link.draft_with("").status()) : "",
+                      detail);
 }
 
 }  // namespace
@@ -158,7 +166,11 @@ ApiResponse ApiService::PostMessage(const ApiRequest& request) {
   const absl::Status stream = ChooseStream(parts_.policy.Current()->settings(),
                                            {.stream = message.stream, .is_operator = true})
                                   .status();
-  const SubmitResult result = Submit(request.client, std::move(message));
+  const std::optional<UnsubscribeLinkUse> link = message.link;
+  SubmitResult result = Submit(request.client, std::move(message));
+  if (link && result.problem && result.problem->status == 400 && result.problem->errors.empty()) {
+    result.problem = LinkProblem(*link, result.problem->detail);
+  }
   // The submit path does not know where the request names the stream.
   if (result.problem && !result.problem->errors.empty() && !stream.ok())
     return InvalidField(request.MediaType() == "application/json" ? "/stream" : "stream",

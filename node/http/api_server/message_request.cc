@@ -2,6 +2,7 @@
 
 #include <absl/strings/escaping.h>
 
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -135,9 +136,9 @@ absl::Status ApplyTemplate(const StoredTemplate& stored, const std::string& vari
   smtp::TemplateOptions options;
   options.allow_raw_html = stored.allow_raw_html();
   UnsubscribeLinkUse link;
-  link.draft_with = [source = draft, options,
+  link.draft_with = [source = std::make_shared<const smtp::Draft>(draft), options,
                      variables](std::string_view url) -> absl::StatusOr<smtp::Draft> {
-    smtp::Draft linked = source;
+    smtp::Draft linked = *source;
     HOLDFAST_RETURN_IF_ERROR(smtp::ExpandDraft(linked, options, variables, url));
     return linked;
   };

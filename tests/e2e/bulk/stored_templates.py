@@ -70,7 +70,10 @@ def own_api(world):
     expect_equal(call("PUT", path, call("GET", path.lower()).json()).json()["text"], "{{code}}", "what was read")
     expect("reset" in [one["name"] for one in call("GET", "/v1/templates").json()["templates"]], "the list")
     message = {"template": "reset", "from": SENDER, "to": "Cy <refused@people.test>"}
+    call("PUT", "/v1/templates/linked", {"html": "{{unsubscribe_url}}"})
     for body, pointer, words in (
+            ({**message, "template": "linked", "cc": "refused@far.test"}, "/html", "for one recipient"),
+            ({**message, "template": "linked", "stream": "nowhere"}, "/stream", "nowhere"),
             ({**message, "template": "gone"}, "/template", "gone"), (message, "/text", "code"),
             ({**message, "html": "x"}, "/html", "stored template"),
             ({**message, "variables": {"code": "1", "name": "a\r\nBcc: b@people.test"}}, "/subject", "line break")):
