@@ -85,6 +85,7 @@ def all_parts(minutes: int, rounds: int, targets: list[Target]) -> list[Part]:
         script("storage errors", "cluster/storage_errors.py --all"),
         *(dev(f"upgrade of {name}", f"soak roll --release {name}") for name in released.EARLIER),
         script("upgrade of an installation", "release/upgrade_from_setup.py"),
+        script("the same mail as the last release", f"release/same_mail.py --seed {fresh}"),
         script("cluster upgrade", "remote/rolling.py --release 0.2.0"),
         script("formations of 0.5.0", "cluster/only_copy.py --release 0.5.0"),
         script("credentials that 0.5.0 stored", "remote/provider_credentials.py --release 0.5.0"),

@@ -96,11 +96,11 @@ class Session:
         self.address = connection.getsockname()[0]
         self.last: dict[str, str] = {}  # The latest command of each verb.
         self.tls, self.content = False, b""
-        self._host, self._file, self._rcpts = host, connection.makefile("rb"), []
+        self._host, self._file, self.rcpts = host, connection.makefile("rb"), []
 
     def recipients(self) -> list[str]:
         """Those that the current transaction has accepted."""
-        return [path_of(rcpt) for rcpt in self._rcpts]
+        return [path_of(rcpt) for rcpt in self.rcpts]
 
     def is_connected(self) -> bool:
         """Asks the kernel, because the session's thread may not have seen the end yet."""
@@ -129,7 +129,7 @@ class Session:
         told = self._host.answers.get(verb)
         answer = (told(self) if callable(told) else told) or success
         if verb == "DOT" and answer.startswith("250"):  # Recorded before the client can act on the reply.
-            self._host.taken.append(Taken(self.number, self.last["MAIL"], self._rcpts, self.tls, self.content))
+            self._host.taken.append(Taken(self.number, self.last["MAIL"], self.rcpts, self.tls, self.content))
         lines = answer.splitlines()
         ending = lines.pop() if lines and lines[-1] in (HANG_UP, RESET, SILENCE) else None
         self.socket.sendall("".join(f"{line}\r\n" for line in lines).encode())
@@ -156,7 +156,7 @@ class Session:
             if self._say(verb, "354 go on").startswith("354"):
                 self._content()
         elif self._say(verb, {"AUTH": "235 ok", "QUIT": "221 bye"}.get(verb, "250 ok")).startswith("250"):
-            self._rcpts = {"MAIL": [], "RCPT": [*self._rcpts, text]}.get(verb, self._rcpts)
+            self.rcpts = {"MAIL": [], "RCPT": [*self.rcpts, text]}.get(verb, self.rcpts)
 
     def _content(self) -> None:
         if "CONTENT" in self._host.answers:
