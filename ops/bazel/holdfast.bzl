@@ -122,12 +122,13 @@ def holdfast_cc_package_test(name, exclude = [], size = "medium", **kwargs):
     """The test binary of a directory: all its *_test.cc except those of `exclude`."""
     holdfast_cc_test(name = name, srcs = native.glob(["*_test.cc"], exclude = exclude), size = size, **kwargs)
 
-def holdfast_cc_fuzzer(name, corpus, deps = [], **kwargs):
+def holdfast_cc_fuzzer(name, corpus, untrusted = False, deps = [], **kwargs):
     """A parser's fuzzer, three targets from one source.
 
     NAME is the libFuzzer binary, and NAME_run the test that runs it for a while (--config=fuzz; `ops/dev fuzz`).
     NAME_corpus_test gives it each input of the corpus once, in any build.
     `corpus` is a glob of seeds, all in the folder corpus/NAME of the package.
+    `untrusted`: SMTP or HTTP clients choose the input. Such a target searches 2.5 times as long.
     """
     holdfast_cc_binary(
         name = name,
@@ -142,7 +143,8 @@ def holdfast_cc_fuzzer(name, corpus, deps = [], **kwargs):
         tier = "soak",
         size = "medium",
         srcs = ["//ops/bazel:run_fuzzer.sh"],
-        args = ["$(location :" + name + ")", native.package_name() + "/corpus/" + name],
+        args = ["$(location :" + name + ")", native.package_name() + "/corpus/" + name] +
+               (["untrusted"] if untrusted else []),
         data = [":" + name] + corpus,
         tags = ["fuzz", "manual"],
     )

@@ -5,12 +5,15 @@
 | 1          | code that each message touches briefly; simulations       | -O1          | -O1              |
 | 0          | startup, ticks, commands, optional features; tests        | -O0          | -O1              |
 
+--config=fuzz has -O1 for the levels 1 and 2 in `base` and `smtp`, where most inputs of untrusted clients are parsed.
 Other configurations, such as the sanitizers, optimize nothing.
 """
 
 def select_by_level(optimize, values):
     """Selects values[N] if a target with this `optimize` is compiled with -ON."""
+    parses_mail = native.package_name().split("/")[0] in ("base", "smtp")
     return select({
+        "//ops/bazel:fuzz": values[min(optimize, 1) if parses_mail else 0],
         "//ops/bazel:release": values[max(optimize, 1)],
         "//ops/bazel:optimised": values[optimize],
         "//conditions:default": values[0],

@@ -42,14 +42,14 @@ def _target(rule: ElementTree.Element) -> Target:
                   frozenset(tier for tier in named if tier > tiers[0]))
 
 
-def list_targets() -> list[Target]:
-    """All tests but the fuzzers, which need a build of their own. Raises LookupError for one without a tier."""
+def list_targets(fuzzers: bool = False) -> list[Target]:
+    """The fuzzers, which need a build of their own, or all other tests. Raises LookupError for one without a tier."""
     query = subprocess.run([BAZEL, "query", "--noshow_progress", "--output=xml", "tests(//...)"], cwd=ROOT, check=False,
                            stdout=subprocess.PIPE, text=True)
     if query.returncode != 0:
         raise LookupError("Bazel cannot list the tests; its error is above")
     targets = map(_target, ElementTree.fromstring(query.stdout).iter("rule"))
-    return [target for target in targets if not target.has("fuzz")]
+    return [target for target in targets if target.has("fuzz") == fuzzers]
 
 
 def selection_flags(last: Tier, only: str) -> list[str]:

@@ -5,10 +5,15 @@ import io
 import itertools
 import os
 import re
+import subprocess
 import sys
+import tempfile
+from pathlib import Path
 from unittest import mock
 
+import bazel_tests
 import cases
+import fuzz
 import test_tiers
 from cases import Tier, expect, expect_equal
 from test_results import count_target
@@ -177,6 +182,28 @@ def a_selected_case_runs_the_cases_within_it():
     expect_equal(run_script(script, "guide")[1], ["step", "guide"], "cases")
 
 
+def fuzzing_runs_only_the_fuzzers():
+    rule = '<rule class="sh_test" name="//a:{}"><list name="tags"><s value="tier:soak"/><s value="{}"/></list></rule>'
+    query = mock.Mock(returncode=0, stdout=f"<query>{rule.format('x_run', 'fuzz')}{rule.format('y', 'e2e')}</query>")
+    with (mock.patch("subprocess.run", return_value=query), mock.patch.object(bazel_tests, "Bazel") as bazel,
+          mock.patch.object(sys, "argv", ["fuzz", "120"]), contextlib.redirect_stdout(io.StringIO())):
+        test = bazel.return_value.__enter__.return_value.test
+        test.return_value = [count_target("x", True, "1 passed, 0 failed")]
+        expect_equal(fuzz.main(), 0, "the exit code")
+    expect_equal(test.call_args.args[:3], (["//a:x_run"], "--test_env=FUZZ_SECONDS=120", "--test_timeout=600"), "run")
+
+
+def untrusted_input_is_fuzzed_for_longer():
+    with tempfile.TemporaryDirectory() as folder:
+        fuzzer = Path(folder, "fuzzer")  # It reports its seconds as its runs.
+        fuzzer.write_text('#!/bin/sh\necho "#2 INITED cov: 10 ft: 11"\necho "#${2#*=} DONE cov: 20 ft: 21"\n')
+        fuzzer.chmod(0o700)
+        for kind, seconds in (([], 120), (["untrusted"], 300)):
+            log = subprocess.check_output(["ops/bazel/run_fuzzer.sh", fuzzer, "none", *kind], text=True,
+                                          env={**os.environ, "FUZZ_SECONDS": "120", "TEST_TMPDIR": folder})
+            expect_equal(count_target("x", True, log).remark, f"{seconds} runs, coverage from 10 to 20 edges", log)
+
+
 if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(case.__name__.replace("_", " "), case) for case in (
         a_target_without_cases_fails, a_crash_after_the_count_fails, skipped_cases_are_named, cpu_time_is_read,
@@ -184,4 +211,5 @@ if __name__ == "__main__":
         names_select_whole_components, a_tier_includes_the_earlier_ones, an_unknown_name_gets_suggestions,
         the_list_has_each_tier, a_case_runs_from_its_tier_on, only_selects_in_any_tier,
         an_unknown_case_gets_suggestions, a_story_runs_up_to_the_selected_case,
-        a_selected_case_runs_the_cases_within_it, a_selection_of_skipped_cases_is_no_success, a_cpp_file_must_exist)]))
+        a_selected_case_runs_the_cases_within_it, a_selection_of_skipped_cases_is_no_success, a_cpp_file_must_exist,
+        fuzzing_runs_only_the_fuzzers, untrusted_input_is_fuzzed_for_longer)]))

@@ -116,7 +116,7 @@ def all_parts(minutes: int, rounds: int, targets: list[Target]) -> list[Part]:
         dev("each file on its own", "soak per-file"),
         dev("unsigned char", "soak unsigned-char"),
         dev("Arm and Windows", "soak platforms", packages=()),
-        dev("fuzzing", f"fuzz {max(10, minutes * 4)}"),  # Seconds for each target.
+        dev("fuzzing", f"fuzz {max(10, minutes * 4)}"),  # Seconds for each target; more for untrusted input.
     ]
 
 

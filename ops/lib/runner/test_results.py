@@ -1,5 +1,6 @@
 """The cases and costs of a test target. Bazel counts only targets, so cases are read from GoogleTest's XML, or from the
-lines `FAIL  NAME`, `skip  NAME: why`, `other NAME` and `N passed, N failed` that scripts print (cases.py)."""
+lines `FAIL  NAME`, `skip  NAME: why`, `other NAME` and `N passed, N failed` that scripts print (cases.py).
+A line `remark  TEXT` is shown with the result."""
 
 import dataclasses
 import re
@@ -8,6 +9,7 @@ import xml.etree.ElementTree as ElementTree
 COUNT_LINE = re.compile(r"^(\d+) passed, (\d+) failed", re.M)
 SKIP_LINE = re.compile(r"^skip  (.+)$", re.M)
 OTHER_LINE = re.compile(r"^other (.+)$", re.M)
+REMARK_LINE = re.compile(r"^remark  (.+)$", re.M)
 FAILED_CASE = re.compile(r"^FAIL  (.*(?:\n      .*)*)", re.M)
 CPU_LINE = re.compile(r"^CPU seconds: ([\d.]+) user, ([\d.]+) system$", re.M)
 # Of the failures of one target.
@@ -71,6 +73,7 @@ def count_target(name: str, ok: bool, log: str, xml: str = "", may_be_empty: boo
         result.skipped = SKIP_LINE.findall(log)
         result.failures = FAILED_CASE.findall(log)
         result.unselected = OTHER_LINE.findall(log)
+        result.remark = ", ".join(REMARK_LINE.findall(log))
         for passed, failed in COUNT_LINE.findall(log)[-1:]:
             result.passed, result.failed = int(passed), int(failed)
     for user, system in CPU_LINE.findall(log)[-1:]:
