@@ -195,6 +195,8 @@ class AddressListReader {
       EndEntry();
       entry_.before = std::move(name);
     }
+    // Words after empty brackets precede these. Callers rely on addresses in the order of the text.
+    for (Word& word : std::exchange(entry_.after, {})) entry_.before.push_back(std::move(word));
     entry_.has_brackets = entry_.in_brackets = true;
   }
 

@@ -42,6 +42,7 @@ TEST(AddressListTest, ReadsWhatPeopleWrite) {
   EXPECT_EQ(Listed("<a@x.example> <b@x.example>"), (Entries{"a@x.example", "b@x.example"}));
   EXPECT_EQ(Listed("Jane jane@x.example."), Entries{"jane@x.example"});
   EXPECT_EQ(Listed(", ,"), Entries{});
+  EXPECT_EQ(Listed("<> a@x.example <root>"), Entries{"root"});
 }
 
 TEST(AddressListTest, NamesWhatIsNoAddress) {

@@ -79,6 +79,9 @@ RewrittenField RewriteAddresses(const AddressField& field, std::string_view valu
   AddressList list = is_author ? ReadAuthors(value) : ReadAddressList(value, field.role);
   // A rule for an account must find it wherever Postfix's maps do.
   QualifyAccounts(edits.bare_name_domain, BeforeName::kAccountIfLowerCase, &list);
+  // As in ReadAuthors(), a word without a domain does not stay beside an author.
+  if (is_author && !std::ranges::all_of(list.addresses, &ListedAddress::has_domain))
+    list.is_well_formed = false;
   RewrittenField result;
   bool has_address = false;
   bool changes = false;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "smtp/mime/bare_names.h"
 #include "smtp/mime/from_addresses.h"
 #include "smtp/mime/header_edits.h"
 
@@ -22,6 +23,8 @@ std::string CheckedEdit(const std::string& header, const HeaderEdits& edits) {
     HOLDFAST_CHECK(list.is_well_formed && !list.addresses.empty()) << edited;
     std::vector<std::string> addresses;
     for (const ListedAddress& one : list.addresses) {
+      // Among recipients, a placeholder such as %recipient% stays.
+      if (field->name == "To" && !one.has_domain && !IsAccountName(one.address)) continue;
       HOLDFAST_CHECK(one.has_domain) << edited;
       addresses.push_back(one.address);
     }
@@ -30,8 +33,18 @@ std::string CheckedEdit(const std::string& header, const HeaderEdits& edits) {
   return edited;
 }
 
+// Callers take the text between two addresses.
+void CheckOrder(std::string_view input, AddressRole role) {
+  const char* end = input.data();
+  for (const ListedAddress& one : ReadAddressList(input, role).addresses) {
+    HOLDFAST_CHECK(one.written.data() >= end) << one.address;
+    end = one.written.data() + one.written.size();
+  }
+}
+
 void Check(std::string_view input) {
-  ReadAddressList(input);
+  CheckOrder(input, AddressRole::kRecipient);
+  CheckOrder(input, AddressRole::kSender);
   std::string value;  // A session has normalized the line ends.
   for (const char c : input) value += c == '\r' || c == '\n' ? "\r\n " : std::string(1, c);
   const AddressRewrite rewrite{"rule", "@corp", std::nullopt, true};
