@@ -71,10 +71,12 @@ class GroupSalvage {
   const raft::RawBody& Find(const queue::rows::BodyRefRow& body) {
     return replica_.bodies[KeyOf(queue::FromRow(body))];
   }
-  // Whether the row that owns `body` exists only because other rows are missing.
-  bool IsObsolete(const ReplayedQueue& queue, const queue::rows::BodyRefRow& body) {
-    if (&queue != &from_rows_) return Find(body).state != BodyState::kLive;
-    return is_damaged_ && Find(body).state == BodyState::kDeleted;
+  // Whether the row that owns `bodies` exists only because other rows are missing. A message has
+  // none if it was expanded from a mailing whose row is lost.
+  bool IsObsolete(const ReplayedQueue& queue, const BodyRows& bodies) {
+    const BodyState state = bodies.empty() ? BodyState::kUnknown : Find(bodies[0]).state;
+    if (&queue != &from_rows_) return state != BodyState::kLive;
+    return is_damaged_ && state == BodyState::kDeleted;
   }
   bool IsConfirmed(raft::LogIndex index) const {
     return only_ != nullptr && index <= only_->confirmed.at(group_);
@@ -111,7 +113,7 @@ void GroupSalvage::Export(const ReplayedQueue& queue) {
   namespace rows = queue::rows;
   ended_.insert(queue.ended().begin(), queue.ended().end());
   queue.ForEach<rows::MessageRow>(queue::KeyFamily::kMessage, [&](auto key, auto& row) {
-    if (ended_.contains(FirstIdOf(key)) || IsObsolete(queue, row.bodies(0))) return;
+    if (ended_.contains(FirstIdOf(key)) || IsObsolete(queue, row.bodies())) return;
     if (exported_.emplace(key).second) ExportMessage(queue, FirstIdOf(key), row);
   });
   queue.ForEach<rows::UnitRow>(queue::KeyFamily::kOpenUnit, [&](auto key, auto& unit) {
@@ -232,7 +234,7 @@ void GroupSalvage::ExportKeptCopies(const ReplayedQueue& queue) {
   for (auto& [key, mail] : by_content) {
     queue::rows::SharedContentRow content;
     if (!queue::DecodeRow(queue.Get(key).value_or(""), &content).ok() ||
-        content.queue_id().empty() || IsObsolete(queue, content.bodies(0)) ||
+        content.queue_id().empty() || IsObsolete(queue, content.bodies()) ||
         !exported_.insert(key).second) {
       continue;
     }
