@@ -1,11 +1,13 @@
 // Fuzzes the readers of Mailgun's forms, SendGrid's JSON and providers' control fields, and the
-// conversion of their results.
+// conversion of their results. The input is also a text with providers' tags.
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <string_view>
 #include <utility>
 
 #include "base/check.h"
+#include "node/bulk/templates/provider_tags.h"
 #include "node/http/compat/mailgun_request.h"
 #include "node/http/compat/sendgrid_request.h"
 #include "node/inbound/api/form.h"
@@ -28,6 +30,15 @@ void Convert(ProviderMail mail) {
   MessageOf(std::move(mail)).IgnoreError();
 }
 
+void TranslateTags(std::string_view input) {
+  std::string text(input);
+  std::string html(input);
+  NormalizeProviderTags({text, html});
+  ReplaceUnsubscribeTags({text, html}, "{{unsubscribe_url}}");
+  ReplaceAccountTags({text, html});
+  RefuseOtherTags({text, html}).IgnoreError();
+}
+
 }  // namespace
 }  // namespace holdfast::node
 
@@ -44,6 +55,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     node::ProviderOptions options;
     node::ReadProviderField(name, input, &options).IgnoreError();
   }
+  node::TranslateTags(input);
   node::JsonValue document;
   node::ProviderMail mail;
   if (!node::ParseJson(input, &document) &&

@@ -1,22 +1,36 @@
 // Fuzzes SRS addresses. No text decodes without the secret, and any sender reads back as it was, or
-// as the address at its first forwarder.
+// as the address at its first forwarder. The input is also a From field of forwarded mail.
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/check.h"
+#include "node/backup_mx/forwarding/dmarc_guard.h"
 #include "node/backup_mx/forwarding/srs.h"
+#include "smtp/mime/from_addresses.h"
 #include "smtp/protocol/address.h"
 
 namespace holdfast::node {
 namespace {
 
+// A forged address at the SRS domain is noticed, whatever follows it.
+void CheckFrom(std::string_view text) {
+  for (const bool is_forged : {false, true}) {
+    const std::vector<std::string> from =
+        smtp::FromAddresses((is_forged ? "From:a@own.example," : "From:") + std::string(text));
+    const std::string reason = ReasonNotToForward({"srs.own.example", "mx.test", text, "", from});
+    HOLDFAST_CHECK(!is_forged || text.empty() || !reason.empty());
+  }
+}
+
 void Check(std::string_view text) {
   const absl::Time now = absl::FromUnixSeconds(1'799'150'400);
   const absl::Duration lifetime = absl::Hours(26 * 24);
   const SrsKey key{"the secret"};
+  CheckFrom(text);
   HOLDFAST_CHECK(!DecodeSrs(text, {&key, 1}, now, lifetime));
   smtp::PathRules rules;
   rules.allow_utf8 = true;

@@ -1,6 +1,6 @@
 // Fuzzes the template compiler, the stored forms, the renderer and link tracking. The input is a
 // subject, a text and a value, separated by NUL; the whole is also read as a stored template, as
-// variables and as HTML.
+// variables, as HTML and as the arguments of formatDate.
 // A recipient that passes the check renders, and the message is well-formed whatever the value.
 #include <algorithm>
 #include <cstddef>
@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "smtp/compose/field_values.h"
 #include "smtp/compose/message_template.h"
+#include "smtp/compose/template_expression.h"
 #include "smtp/compose/variables.h"
 #include "smtp/mime/decoded_parts.h"
 #include "smtp/mime/field_text.h"
@@ -63,6 +64,11 @@ void FuzzTemplate(std::string_view input, bool mustache, bool provider_dialect,
   writer.Key("l").BeginList();
   for (int i = 0; i < 3; ++i) writer.Text(input);
   writer.End();
+  writer.Key("o").BeginObject();
+  writer.Key("n").Number("-1.50");
+  writer.Key("t").Bool(true);
+  writer.Key("z").Null();
+  writer.End();
   writer.End();
   std::string variables = writer.Finish();
   AddRecipientName(variables, input);
@@ -78,6 +84,12 @@ void FuzzTemplate(std::string_view input, bool mustache, bool provider_dialect,
   if (parsed->Check(recipient).ok()) CheckMessage(parsed->Render(recipient, {}).value());
 }
 
+void FuzzDate(std::string_view input) {
+  const std::string offset = TakePiece(input);
+  const std::string pattern = TakePiece(input);
+  FormatTemplateDate(input, pattern, offset);
+}
+
 }  // namespace
 }  // namespace holdfast::smtp
 
@@ -89,6 +101,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   smtp::FuzzTemplate(input, true, true, smtp::TemplateEngine::kSendGrid);
   smtp::FuzzTemplate(input, true, true, smtp::TemplateEngine::kMailgun);
   smtp::FuzzTemplate(input, false, false);
+  smtp::FuzzDate(input);
   HOLDFAST_CHECK(smtp::TrackedHtml(input, {}, {}) == input);
   smtp::TrackedHtml(input, {{true, true}, smtp::CheckedTrackingUrl}, {});
   if (const auto parsed = smtp::MessageTemplate::Parse(input); parsed.ok()) {
