@@ -136,7 +136,9 @@ def join_by_bundle(first: harness.Node, site: credentials.Site, old: sample.Samp
         cases.expect(steps["Settings"].startswith("node 2 has its files") and "Start it with" in steps["Node"],
                      f"{steps}")
         second.spawn()
-        first.cli("cluster", "join", "--node", "2", "--address", f"localhost:{peers['peer2']}", "--reason", "a test")
+        # The default of --timeout is too short for an emulated processor.
+        first.cli("cluster", "join", "--node", "2", "--address", f"localhost:{peers['peer2']}", "--reason", "a test",
+                  "--timeout", "300", timeout=330)
         cases.wait_until(second.ready, harness.READY_SECONDS, second.log_tail)
         secrets = second.cli_json("secret", "list")["secrets"]
         cases.expect_equal([(one["name"], one["problem"]) for one in secrets], [(credentials.SECRET, "")], "secrets")
