@@ -103,10 +103,11 @@ class Sample:
     bundle_names: dict[str, str] = dataclasses.field(default_factory=dict)
     # The keys, ids and answers that level_3.fill() returned.
     level_3: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
-    # The same of make() in level_4.py, level_5.py and level_6.py.
+    # The same of make() in level_4.py to level_7.py.
     level_4: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
     level_5: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
     level_6: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
+    level_7: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
 
 
 def restricted(answer: typing.Any, pattern: typing.Any) -> typing.Any:

@@ -16,6 +16,8 @@ import harness
 import level_3
 import level_5
 import level_6
+import level_7
+import level_7_world
 import make_sample
 import proxy
 import recorder as recorder_module
@@ -61,6 +63,8 @@ def fill(cluster, sink, site, receivers, level):
             operate_at_level_5(cluster, site)
         if level >= 6:
             operate_at_level_6(cluster, site)
+        if level >= 7:
+            operate_at_level_7(cluster, site)
         return cluster.compare_replicas()
 
 
@@ -113,11 +117,20 @@ def operate_at_level_5(cluster, site):
         level_5.fill(world)
 
 
-def operate_at_level_6(cluster, site):
+def _policy_up_to_level_5():
     # A rule that redirects would refuse the provider's list of recipients.
-    policy = "".join(line for line in level_5.POLICY.splitlines(keepends=True) if "redirect_to" not in line)
+    lines = level_5.POLICY.splitlines(keepends=True)
+    return level_3.POLICY + "".join(line for line in lines if "redirect_to" not in line)
+
+
+def operate_at_level_6(cluster, site):
     with level_6.surrounded(cluster, site) as world:
-        level_6.fill(world, level_3.POLICY + policy)
+        level_6.fill(world, _policy_up_to_level_5())
+
+
+def operate_at_level_7(cluster, site):
+    with level_7_world.surrounded(cluster, site, {}) as world:
+        level_7.fill(world, _policy_up_to_level_5() + level_6.POLICY + level_6.PROVIDER_ROUTE)
 
 
 def one_dies_past_the_dot(maker):

@@ -49,9 +49,9 @@ class Scripted:
     """`answers` has, by the recipient's local part, an action, raw bytes, or a function that gets the connection and
     returns whether to keep it."""
 
-    def __init__(self, path=None):
+    def __init__(self, path=None, port=0):
         self.answers, self.requests, self.ended = {}, [], []
-        self._place = str(path) if path else ("127.0.0.1", harness.free_port())
+        self._place = str(path) if path else ("127.0.0.1", port or harness.free_port())
         self.address = f"unix:{path}" if path else f"127.0.0.1:{self._place[1]}"
         self.in_postfix = self.address if path else f"inet:{self.address}"
         self._server = None
