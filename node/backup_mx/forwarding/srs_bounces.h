@@ -42,7 +42,7 @@ class SrsBounces final : public smtp::SessionCheckSource {
   std::vector<smtp::Path> TargetsOfOwnMail(const PolicySnapshot& policy,
                                            const smtp::Path& to) const;
 
-  // For `recipients check`: the answer at RCPT to a bounce. nullopt: the domain's own checks decide.
+  // For `recipients check`: the reply to a bounce. nullopt: the domain's own checks decide.
   std::optional<RecipientDecision> Explain(const PolicySnapshot& policy,
                                            const smtp::Path& to) const;
 
