@@ -101,6 +101,11 @@ const Names& Level4RowNames() {
   return *names;
 }
 
+const Names& Level7RowNames() {
+  static const Names* const names = new Names{{"f", "queue.rows.ForwardedRow"}};
+  return *names;
+}
+
 // Null if the kind is unknown.
 const std::string* FindRowName(const Names& names, std::string_view key) {
   auto found = key.size() > 2 ? names.find(std::string{key[0], key[2]}) : names.end();
@@ -140,6 +145,8 @@ void ReleaseProtos::InspectRow(std::string_view key, std::string_view value) {
   const bool has_level_4 = pool_.FindMessageTypeByName("holdfast.queue.rows.DeadLetter") != nullptr;
   const std::string* name = has_level_3 ? FindRowName(Level3RowNames(), key) : nullptr;
   if (name == nullptr && has_level_4) name = FindRowName(Level4RowNames(), key);
+  if (name == nullptr && pool_.FindMessageTypeByName("holdfast.queue.rows.ForwardedRow") != nullptr)
+    name = FindRowName(Level7RowNames(), key);
   if (name != nullptr) {
     // Index rows are empty.
     if (!name->empty() && !value.empty()) Look("holdfast." + *name, value.substr(1));
