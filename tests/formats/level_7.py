@@ -145,7 +145,8 @@ def waiting_mail_is_delivered(world):
 
 # They need nothing that a backup lacks.
 RESTORED_CASES = (
-    the_address_in_a_subdomain_is_still_confirmed, the_policy_server_is_asked_and_unknown_addresses_are_deferred,
+    the_subdomain_counts_for_its_domain, the_address_in_a_subdomain_is_still_confirmed,
+    the_policy_server_is_asked_and_unknown_addresses_are_deferred,
     users.the_copies_have_their_recipients_and_aliases, users.the_users_of_the_directory_log_in,
     users.imported_passwords_log_in_and_are_replaced,
     forwarding.bounces_return_under_each_srs_secret, forwarding.the_domain_without_a_primary_forwards,
@@ -169,6 +170,6 @@ def the_backup_restores(world):
 
 CASES = (users.the_last_reads_and_the_failure_are_known, the_failed_readiness_check_is_listed,
          bulk.ignored_options_are_traced, forwarding.forwarded_mail_is_traced_and_counts_for_the_quota,
-         the_subdomain_counts_for_its_domain, *RESTORED_CASES, waiting_mail_is_delivered,
+         *RESTORED_CASES, waiting_mail_is_delivered,
          forwarding.waiting_mail_has_its_srs_sender_and_frees_the_quota, forwarding.the_dead_letter_is_forwarded_again,
          bulk.waiting_mailings_are_rendered_by_their_engines, the_backup_restores)

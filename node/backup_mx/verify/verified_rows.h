@@ -6,7 +6,7 @@
 //   verified                   local part, unquoted, lower case   "SECONDS" or "SECONDS SPELLING"
 //   runtime/catch_all          "check"                            "SECONDS 0|1 PRIMARY"
 //   runtime/deleted_mailboxes  number of a slot; from level 4 on  "SECONDS LOCAL_PART"
-//   runtime/subdomains         a subdomain that has lists above   empty
+//   verified_subdomains        a subdomain that has lists above   empty
 //
 // Threads: values and pure functions; UnwrittenRows is thread-compatible.
 // Errors:  a value that cannot be decoded counts as absent.
@@ -27,7 +27,8 @@ inline constexpr std::string_view kVerifiedTable = "verified";
 inline constexpr std::string_view kCatchAllTable = "runtime/catch_all";
 inline constexpr std::string_view kCatchAllCheckKey = "check";
 inline constexpr std::string_view kDeletedMailboxesTable = "runtime/deleted_mailboxes";
-inline constexpr std::string_view kSubdomainsTable = "runtime/subdomains";
+// No runtime table: a backup needs it, because the upkeep finds the restored lists only here.
+inline constexpr std::string_view kSubdomainsTable = "verified_subdomains";
 inline constexpr size_t kVerifiedSubdomainsMax = 1000;  // Of one hosted domain.
 
 struct VerifiedRowKey {

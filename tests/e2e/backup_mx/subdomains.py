@@ -4,6 +4,7 @@
 """
 
 import sys
+import tempfile
 
 import cases
 import dns_responder
@@ -59,6 +60,17 @@ def verified_and_protected():
         expect_equal(world.outside.records(), [], "backscatter")
         expect(ANN in world.node.cli("kept", "list", "--domain", DOMAIN).stdout, "the domain's copies lack " + ANN)
         expect_equal(int(state(world.node, DOMAIN)["kept_messages"]), 4, "kept copies")
+
+
+def restored():
+    with tempfile.TemporaryDirectory() as folder:
+        with World(profile=INCLUDING, users=USERS) as world:
+            expect_reply(world.node, ANN, "250")
+            wait_verified(world.nodes, 1, DOMAIN)
+            world.node.cli("backup", f"{folder}/backup")
+        with World(profile=INCLUDING, users=USERS) as world:
+            world.node.cli("restore", f"{folder}/backup", "--reason", "test", "--force")
+            wait_verified(world.nodes, 1, DOMAIN)
 
 
 def shared_quota():
@@ -130,6 +142,7 @@ def main():
     counter = cases.Cases(cases.make_parser(__doc__).parse_args().only)
     counter.run("subdomains are not included by default", off_by_default)
     counter.run("subdomains are verified, and cause no backscatter", verified_and_protected)
+    counter.run("restored addresses of a subdomain count for the domain", restored)
     counter.run("subdomains share the domain's quota", shared_quota)
     counter.run("a more specific domain, route or return domain wins", more_specific_wins)
     counter.run("a less preferred MX host confirms nothing", backup_confirms_nothing)
