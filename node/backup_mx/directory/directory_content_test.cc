@@ -59,7 +59,8 @@ TEST_F(DirectoryContentTest, AnInvalidValueIsNotedOnOneLine) {
   Add(DirectoryPart::kRecipients,
       {"uid=x\r\n\xff", {{"mail", {"a@@a.example", "*@a.example", "ok@a.example"}}}});
   EXPECT_THAT(content_.recipients["a.example"], ElementsAre("ok"));
-  EXPECT_THAT(content_.notes.Sentences(), ElementsAre(HasSubstr("`a@@a.example` of uid=x??")));
+  EXPECT_THAT(content_.notes.Sentences(), ElementsAre(HasSubstr("`a@@a.example` of uid=x??"),
+                                                      HasSubstr("`*@a.example` of uid=x??")));
 }
 
 TEST_F(DirectoryContentTest, TargetsOfOneAliasAddUp) {
