@@ -73,9 +73,10 @@ void AdaptiveRate::Restart() {
 }
 
 void AdaptiveRate::Lower(const Refusal& refusal, absl::Duration now) {
+  const double lowest = refusal.may_be_unrelated ? kLowestDoubtfulRate : kLowestRate;
   if (recovery_interval_ > absl::ZeroDuration()) {
     if (rate_ == 0) rate_ = full_rate_ = refusal.full_rate;
-    rate_ = std::max(rate_ / 2, kLowestRate);
+    rate_ = std::max(rate_ / 2, lowest);
     hold_until_ = now + recovery_interval_;
   } else if (accepted_ > 0 && WasBinding(refusal.began) && refusal.attempts < 2) {
     const double held_seconds = held_ > 0 ? kHeldSeconds : 0;
@@ -84,7 +85,6 @@ void AdaptiveRate::Lower(const Refusal& refusal, absl::Duration now) {
     const double measured = (accepted_ - 0.5 + held_ * held_seconds) / seconds;
     // A small allowance overflows while the rate is held, and only the probe shows what was lost.
     const double probed = HasHeld(now) ? rate_ / 6 : 0;
-    const double lowest = refusal.may_be_unrelated ? kLowestDoubtfulRate : kLowestRate;
     rate_ = held_ = std::min(std::max({measured, probed, lowest}), rate_);
     hold_until_ = refusal.is_doubted ? now : now + kRoundWaits.back();
   } else {

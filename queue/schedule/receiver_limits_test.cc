@@ -401,6 +401,17 @@ TEST_F(ReceiverLimitsTest, AFewRefusalsInUnknownWordsCauseNoLongWait) {
   EXPECT_LE(limits_.now() - began, absl::Seconds(30));
 }
 
+TEST_F(ReceiverLimitsTest, UnknownWordsHaveTheirFloorWithAWrittenRecoveryInterval) {
+  receiver_.recovery_interval = absl::Hours(1);
+  Deliver(BeginWhenAllowed());
+  Defer(BeginWhenAllowed(), kLater);
+  for (int round = 0; round < 4; ++round) {
+    ASSERT_EQ(Defer(BeginWhenAllowed(), kLater).kind, Throttling::kRate);
+    limits_.End(BeginWhenAllowed(), {.delivered = true, .attempts = 1, .extra_attempts = 1});
+  }
+  EXPECT_GE(throttle().rate, 0.2);
+}
+
 TEST_F(ReceiverLimitsTest, ASmarthostsUnknown421IsAboutRate) {
   receiver_.is_configured = true;
   const Deferral ended{.stage = Stage::kMail, .ends_session = true, .signature = 6};
