@@ -268,7 +268,7 @@ class Builder {
         Clean(recipient.is_alias ? kHiddenDomain : DomainOf(recipient.address));
     if (recipient.is_alias) {
       say("This address is an alias. The following concerns one of the addresses to which it "
-          "forwards mail; any others are not affected.");
+          "forwards mail.");
     }
     if (recipient.verdict == Verdict::kOperator) return;  // The reason given says it all.
     if (recipient.verdict == Verdict::kInDoubt) {
