@@ -12,7 +12,7 @@ LISTED, VERIFIED = "listed.test", "verified.test"
 MAILBOXES = 20_000
 ALIAS, TARGET = f"sales@{LISTED}", f"anna@{LISTED}"
 CONTACT = "noc@example.org"
-STRANGER = "198.51.100.9"
+UNTRUSTED = "198.51.100.9"
 POLICY = 'domain_profiles { name: "listed" verify: LIST_ONLY down_after: "5s" }\n'
 
 
@@ -26,12 +26,12 @@ class HostedDomains:
         self._up = stack.enter_context(scripted_smtp.Host(netns.HUB, answers={
             "RCPT": lambda session: None if "<box" in session.last["RCPT"] else "550 5.1.1 User unknown"}))
         self._listed, self._verified = self.clients = [
-            Client(world.nodes, "someone@outside.test", f"box{{}}@{domain}", f"nobody@{domain}", 0.5, STRANGER)
+            Client(world.nodes, "someone@outside.test", f"box{{}}@{domain}", f"nobody@{domain}", 0.5, UNTRUSTED)
             for domain in (LISTED, VERIFIED)]
 
     def create(self):
         world, node = self._world, self._world.node
-        world.site.add_clients(STRANGER)
+        world.site.add_clients(UNTRUSTED)
         node.cli("hosted", "add", LISTED, "--primary", self._down.hop, "--profile", "listed", "--contact", CONTACT)
         node.cli("hosted", "add", VERIFIED, "--primary", self._up.hop, "--profile", "backup")
         node.cli("recipients", "import", "-",
