@@ -45,6 +45,14 @@ struct DirectorySettings {
   std::optional<DirectorySearch> users;
   // Where logins begin in `servers`, so that only one of them waits for a server that is down.
   std::shared_ptr<std::atomic<size_t>> login_server = std::make_shared<std::atomic<size_t>>(0);
+
+  // Those of `recipients` and of `aliases`.
+  std::set<std::string, std::less<>> Domains() const {
+    std::set<std::string, std::less<>> all;
+    if (recipients) all = recipients->domains;
+    if (aliases) all.insert(aliases->domains.begin(), aliases->domains.end());
+    return all;
+  }
 };
 
 }  // namespace holdfast::node

@@ -72,6 +72,20 @@ void WarnOfSharedClients(const PolicySettings& policy,
   }
 }
 
+// A misspelt domain would leave the list of the intended one without updates.
+void WarnOfUnhostedDomains(const PolicySettings& policy, const HostedDomains& hosted,
+                           google::protobuf::RepeatedPtrField<admin::PolicyProblem>* warnings) {
+  for (const DirectorySettings& directory : policy.directories) {
+    for (const std::string& name : directory.Domains()) {
+      if (hosted.Find(name) != nullptr) continue;
+      warnings->Add()->set_text(
+          format("directory {} names {}, which is not a hosted domain; nothing is copied for it "
+                 "until it is",
+                 directory.name, name));
+    }
+  }
+}
+
 // Adds a new policy's problems to `response`, and returns its text in the form to replicate.
 template <typename Response>
 std::string ValidatePolicy(const AdminParts& parts, const AdminCall& call, const std::string& text,
@@ -104,6 +118,8 @@ std::string ValidatePolicy(const AdminParts& parts, const AdminCall& call, const
                                 !parts.policy.Current()->hosted_domains()->empty();
       if (has_incoming && parts.mx_trusts_networks)
         WarnOfSharedClients(policy.settings, response->mutable_warnings());
+      WarnOfUnhostedDomains(policy.settings, *parts.policy.Current()->hosted_domains(),
+                            response->mutable_warnings());
       const absl::Status removed =
           CheckRemovedStreams(parts.groups, parts.policy.Current()->settings(), policy.settings);
       if (!removed.ok()) response->add_problems()->set_text(std::string(Message(removed)));

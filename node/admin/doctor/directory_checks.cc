@@ -12,18 +12,14 @@ namespace holdfast::node {
 
 void DiagnoseDirectoryDomains(const PolicySnapshot& policy, Diagnosis* out) {
   for (const DirectorySettings& directory : policy.settings().directories) {
-    for (const auto* search : {&directory.recipients, &directory.aliases}) {
-      if (!search->has_value()) continue;
-      for (const std::string& name : (*search)->domains) {
-        if (policy.hosted_domains()->Find(name) != nullptr) continue;
-        out->Add(
-            "cluster",
-            {Verdict::kWarn,
-             "directory",
-             format("directory {} names {}, which is not a hosted domain", directory.name, name),
-             {}},
-            "holdfast hosted add " + name);
-      }
+    for (const std::string& name : directory.Domains()) {
+      if (policy.hosted_domains()->Find(name) != nullptr) continue;
+      out->Add("cluster",
+               {Verdict::kWarn,
+                "directory",
+                format("directory {} names {}, which is not a hosted domain", directory.name, name),
+                {}},
+               "holdfast hosted add " + name);
     }
   }
 }

@@ -155,8 +155,11 @@ TEST(MailSelectionTest, AGapInOneDomainMakesTheSelectionIncomplete) {
     EXPECT_TRUE(AddReach(rows.tables(), selection, &reach).ok());
     return WhyIncomplete(selection, reach, *PolicyHolder().Current());
   };
+  EXPECT_EQ(why(0), "") << "no mail has failed before the first dead letter";
+  selection.kind = MailSelection::Kind::kKept;
   EXPECT_EQ(why(0), "the oldest copy is from 1970-01-01T00:00:01Z");
   EXPECT_EQ(why(1), "");
+  selection.kind = MailSelection::Kind::kFailed;
   rows.Apply(queue::DropCommand(command::DropCopies::EVICTED,
                                 {{"two.test", 5'000'000, TestId(5), "a@two.test"}}));
   EXPECT_EQ(why(5), "copies of two.test up to 1970-01-01T00:00:05Z have expired or were evicted");

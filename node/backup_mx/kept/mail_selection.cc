@@ -575,6 +575,7 @@ std::string WhyIncomplete(const MailSelection& selection, const KeptReach& reach
   // Only a restore needs copies from the beginning of its period.
   if (selection.unreported || !selection.cause.empty()) return "";
   if (!reach.oldest_us) return "there are no copies of the selected domains";
+  if (selection.kind == SelectedKind::kFailed) return "";
   // Times are shown in whole seconds, and the time shown must be accepted.
   if (selection.since_us >= *reach.oldest_us - *reach.oldest_us % 1'000'000) return "";
   return format("the oldest copy is from {}", MicrosText(*reach.oldest_us));

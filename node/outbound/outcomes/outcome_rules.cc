@@ -185,7 +185,7 @@ constexpr NamedRule kOutcomeRules[] = {
               on.failure.answer.meaning.cause == smtp::ReplyCause::kMailboxFull;
      }},
     {OutcomeRule::kPrimaryUnreachable, "primary_unreachable",
-     "a primary is missing from DNS, refuses the connection, or reports a system error",
+     "a primary is missing from DNS, or answers 5xx in its greeting or for a system error",
      "retried until it expires", DoubtsPrimary<PrimaryDoubt::Kind::kUnreachable>},
     {OutcomeRule::kKnownRecipient, "known_recipient",
      "a primary refuses a listed or verified recipient",

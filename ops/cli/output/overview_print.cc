@@ -101,9 +101,13 @@ void PrintPrimaries(const admin::HostedSummary& hosted, std::ostream& out) {
                   PrimaryRemarks(one)});
   }
   const auto listed = static_cast<uint32_t>(hosted.primaries_size());
-  out << format("\nDomains with a primary: {}. Primaries: {}, {} down{}:\n",
+  // A primary counts as down only after some time.
+  const auto unreachable =
+      std::ranges::count(hosted.primaries(), "unreachable", &admin::PrimarySummary::state);
+  out << format("\nDomains with a primary: {}. Primaries: {}, {} down{}{}:\n",
                 CountText(hosted.domains()), CountText(hosted.primaries_total()),
                 CountText(hosted.primaries_down()),
+                unreachable > 0 ? format(", {} unreachable", unreachable) : "",
                 listed < hosted.primaries_total() ? format(" (the first {})", listed) : "");
   table.Print(out);
 }

@@ -67,6 +67,9 @@ TEST(OverviewPrintTest, ListsHostedDomainsByPrimary) {
         "\n[b.test]  up           1  -  "}) {
     EXPECT_NE(out.str().find(line), std::string::npos) << line << out.str();
   }
+  overview.mutable_hosted()->mutable_primaries(1)->set_state("unreachable");
+  PrintOverview(overview, out);
+  EXPECT_NE(out.str().find("Primaries: 3, 1 down, 1 unreachable (the"), std::string::npos);
 }
 
 }  // namespace

@@ -257,6 +257,8 @@ bool SetupServices::AddDkimKey(const std::string& domain) {
                format("{}. IN {} {}", record.name(), record.type(), record.zone_value()),
                /*ok=*/false);
   }
+  steps_.Say("SPF, DMARC", format("`holdfast domain check {}` prints the missing records", domain),
+             /*ok=*/false);
   return true;
 }
 

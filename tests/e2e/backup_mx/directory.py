@@ -141,6 +141,14 @@ def a_wrong_password_is_tried_once(site):
     wait_until(lambda: "failure" not in site.world.state(), SECONDS, "the right one is tried")
 
 
+def a_misspelt_domain_is_reported(site):
+    run = site.world.set_directories(site.example.replace(f'domains: "{DOMAIN}"', 'domains: "shpo.example"'))
+    for said in (run.stdout + run.stderr, site.cli("doctor", check=False).stdout):
+        expect_equal(said.count("names shpo.example, which is not a hosted domain"), 1, f"warnings in:\n{said}")
+    run = site.world.set_directories(site.example)
+    expect("not a hosted domain" not in run.stdout + run.stderr, f"a warning without a cause: {run}")
+
+
 def passwords_travel_only_over_verified_tls(site):
     (site.folder / "other").mkdir()
     other, _ = certs.self_signed(site.folder / "other", "ldap1.shop.example")
@@ -148,7 +156,9 @@ def passwords_travel_only_over_verified_tls(site):
     for old, new, words in ((str(site.world.authority), str(other), "TLS handshake failed"),
                             (str(site.world.authority), "/no/such/file", "cannot read certificate authorities"),
                             ('"ldap://ldap1.shop.example", "ldap://ldap2.shop.example"', f'"ldap://{FIRST}"',
-                             f"certificate for {FIRST}")):
+                             f"has no certificate for {FIRST}"),
+                            ("ldap1.shop.example\", \"ldap://ldap2.shop.example", "ldap1.shop.example:636",
+                             "this port needs ldaps://")):
         site.world.set_directories(site.example.replace(old, new))
         site.failed_sync(words)
     expect("its logins get 454" in site.cli("doctor", check=False).stdout, "doctor")
@@ -337,7 +347,8 @@ def main():
                                               environment={"LDAPTLS_REQCERT": "never"}),
                   the_guide_copies_recipients_and_aliases, changes_arrive_and_an_unchanged_directory_is_not_audited,
                   a_failed_or_partial_read_changes_nothing, an_implausible_read_needs_force,
-                  a_wrong_password_is_tried_once, passwords_travel_only_over_verified_tls,
+                  a_wrong_password_is_tried_once, a_misspelt_domain_is_reported,
+                  passwords_travel_only_over_verified_tls,
                   users_log_in_with_their_directory_password, a_disabled_or_removed_account_stops_sending,
                   a_silent_directory_gives_454_and_delays_nobody_else, a_stale_copy_defers_unknown_recipients,
                   export_apply_and_backups_know_the_directory, the_lists_are_editable_only_without_the_directory)

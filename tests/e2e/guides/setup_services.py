@@ -97,6 +97,7 @@ class Machine:
         for options in (("--dkim", "example.net"), ("--trust", "198.51.100.0/24")):
             expect_equal([self.changes(*options, *more) for more in (["--dry-run"], []) * 2],
                          [True, True, False, False], f"changed by {options}")
+        self.setup("--dkim", "example.org", says="`holdfast domain check example.org`")
 
     def kill_after(self, step: str) -> None:
         with subprocess.Popen([*self.command, *self.services], stdout=subprocess.PIPE, text=True) as process:

@@ -99,7 +99,7 @@ def another_route_holds_the_mail_and_its_dead_letter(site: Site) -> None:
     site.send("label", LABEL)
     site.world.set_policy(f'routes {{ destination: "far.test" next_hop: "{site.other.hop}" }}')
     site.node.cli("destination", "resume", "far.test")
-    site.node.cli("redeliver", "--failed", "--domain", "far.test", "--since", "1h", "--partial")
+    site.node.cli("redeliver", "--failed", "--domain", "far.test", "--since", "1h")
     site.expect_at(site.other, "label")
     wait_until(lambda: "2 recipients" in statements.wait_for(site.node, "provider_mail_held")["text"], SECONDS,
                "both are held", 0.5)
