@@ -49,8 +49,7 @@ def base_arguments(file_system: pathlib.Path, work: pathlib.Path) -> list[str]:
 def add_libraries(package: pathlib.Path, tree: pathlib.Path) -> None:
     """Replaces the package's dependencies on libraries, except glibc, by copies of them."""
     subprocess.run(["dpkg-deb", "--raw-extract", package, tree], check=True)
-    owners = relocatable.bundle_libraries(tree / "usr", list(install.PROGRAMS))
-    relocatable.add_licences(owners, tree / "usr" / relocatable.LICENCES)
+    relocatable.bundle_libraries(tree / "usr", list(install.PROGRAMS))
     control = tree / "DEBIAN/control"
     control.write_text(re.sub(r", (?!libc6 )z?lib[^,\n]*", "", control.read_text()))
     (tree / "DEBIAN/md5sums").unlink()  # dpkg computes them again.

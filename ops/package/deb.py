@@ -12,6 +12,7 @@ import sys
 import tempfile
 
 import install
+import libraries
 
 CHANGELOG = """\
 holdfast ({version}) unstable; urgency=medium
@@ -52,5 +53,8 @@ def build(programs: pathlib.Path, out: pathlib.Path) -> list[pathlib.Path]:
         lay_out_metadata(install.version_of(programs), source)
         install.install(programs, source / "installed/usr")
         install.install_sendmail(programs, source / "sendmail/usr", source / "sendmail/etc/holdfast")
+        for tree, paths, package in (("installed", install.PROGRAMS, "holdfast"),
+                                     ("sendmail", install.SENDMAIL, "holdfast-sendmail")):
+            libraries.add_gcc_runtime(source / tree / "usr", paths, f"lib/{package}", pathlib.Path("/usr"))
         out.mkdir(parents=True, exist_ok=True)
         return [pathlib.Path(shutil.copy(package, out)) for package in pack(source)]

@@ -161,6 +161,7 @@ def main() -> int:
         install_units(units(), prefix, prefix)
         if shutil.which("dpkg-query"):
             list_packages(prefix)
+            libraries.add_gcc_runtime(prefix, PROGRAMS, "lib/holdfast", prefix)
     except (OSError, subprocess.CalledProcessError) as error:
         print(f"ops/dev install: {error}", file=sys.stderr)
         return 1

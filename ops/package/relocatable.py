@@ -52,19 +52,22 @@ def add_licences(packages: set[str], place: pathlib.Path, target: Target = NATIV
         versions.write(libraries.versions(packages, target))
 
 
-def bundle_libraries(place: pathlib.Path, paths: list[str], target: Target = NATIVE) -> set[str]:
-    """For the programs at `paths` below `place`. Returns the libraries' packages."""
+def bundle_libraries(place: pathlib.Path, paths: list[str], target: Target = NATIVE) -> None:
+    """For the programs at `paths` below `place`. Adds their licences."""
     needed = libraries.needed_by((place / path for path in paths), target)
     for library, package in needed.items():
-        if not package:
-            raise FileNotFoundError(f"{library} is not from a Debian package, so its licence is unknown")
-        install.put(place / LIBRARIES / library.name, library.read_bytes())
+        libraries.copy(library, package, place / LIBRARIES)
     for path in paths:
         # The loader ignores $ORIGIN without /proc, and when a set-user-ID or set-group-ID program runs sendmail.
         search = f"$ORIGIN/{posixpath.relpath(LIBRARIES, posixpath.dirname(path))}:{PREFIX / LIBRARIES}"
         subprocess.run([target.strip, place / path], check=True)
         subprocess.run(["patchelf", "--force-rpath", "--set-rpath", search, place / path], check=True)
-    return {*needed.values(), *COMPILED_IN}
+    add_licences({*needed.values(), *COMPILED_IN} - {""}, place / LICENCES, target)
+    for library in (library for library, package in needed.items() if not package):
+        text = pathlib.Path("/usr/share/doc", libraries.GCC_RUNTIME[library.name], "copyright").read_bytes()
+        install.put(place / LICENCES / library.name, text)
+        with open(place / LICENCES / "VERSIONS", "a") as versions:
+            versions.write(f"{library.name} {libraries.gcc_version(library)} gcc\n")
 
 
 @contextlib.contextmanager
@@ -77,7 +80,7 @@ def laid_out(programs: pathlib.Path) -> Iterator[Tree]:
         install.install_units([*install.units(), *install.SENDMAIL_UNITS], place, PREFIX)
         bundled_demo.add(place)
         paths = [*install.PROGRAMS, *install.SENDMAIL]
-        add_licences(bundle_libraries(place, paths, target), place / LICENCES, target)
+        bundle_libraries(place, paths, target)
         add_licences(set(bundled_demo.PACKAGES), place / LICENCES)
         old_glibc.adapt(place / LIBRARIES, target)
         old_glibc.check([*(place / path for path in paths), *sorted((place / LIBRARIES).glob("*.so*"))])
