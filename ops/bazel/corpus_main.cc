@@ -18,7 +18,7 @@ int main(int argc, char** argv) {
   const char* const only = std::getenv("HOLDFAST_ONLY");  // From `ops/dev test --only`.
   int inputs = 0;
   for (const auto& entry : std::filesystem::directory_iterator(argv[1])) {
-    if (only != nullptr && entry.path().string().find(only) == std::string::npos) continue;
+    if (only != nullptr && !entry.path().string().contains(only)) continue;
     std::ifstream file(entry.path(), std::ios::binary);
     const std::string input{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
     // The last one named is the one that failed.

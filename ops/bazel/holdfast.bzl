@@ -18,9 +18,9 @@ _WARNINGS = [
     "-Wextra",
     # CI does not see the warnings of other compilers and libraries, so they must not stop a user's build.
     "-Werror" if DEBIAN_12 else "-Wno-error",
-    # g++ 12 takes the frame allocation of Asio's coroutines for a mismatch of new and delete.
+    # GCC takes the frame allocation of Asio's coroutines for a mismatch of new and delete.
     "-Wno-mismatched-new-delete",
-    # g++ 12 takes a source behind `#line` for a header, and warns of coroutine frames with file-local types.
+    # GCC takes a source behind `#line` for a header, and warns of coroutine frames with file-local types.
     "-Wno-subobject-linkage",
 ]
 

@@ -16,12 +16,15 @@ import hashlib
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import tempfile
 import time
 
 from tidy import ROOT, is_test
 
+# Debian 12's default version predates C++23.
+PROGRAM = shutil.which("clang-tidy-19") or "clang-tidy"
 NOTES = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "holdfast-lint"
 NOTE_DAYS_MAX = 30
 INCLUDE = re.compile(r'^(?:#include|import) "([^"]+)"', re.M)
@@ -92,7 +95,7 @@ def run_once(root: pathlib.Path, sources: list[str], young: set[str]) -> set[str
         unit = pathlib.Path(folder) / "unit.cc"
         unit.write_text(PRELUDE + "".join(f'#include "{source}"\n' for source in sources))
         flags = [*(root / "compile_flags.txt").read_text().split(), "-w", "-ferror-limit=0", "-fno-spell-checking"]
-        run = subprocess.run(["clang-tidy", "--quiet", "--config-file=.clang-tidy", str(unit), "--", *flags], cwd=root,
+        run = subprocess.run([PROGRAM, "--quiet", "--config-file=.clang-tidy", str(unit), "--", *flags], cwd=root,
                              env={**ALLOCATOR, **os.environ}, check=False, capture_output=True, text=True)
     found = set()
     for path, line, text in DIAGNOSTIC.findall(run.stdout):

@@ -105,7 +105,7 @@ def in_a_tree(files: dict[str, str], check: Callable[[pathlib.Path], Iterable[st
         root = pathlib.Path(folder)
         for name in (".clang-tidy", ".flake8", ".mypy.ini"):
             shutil.copyfile(linters.ROOT / name, root / name)
-        (root / "compile_flags.txt").write_text("-xc++\n-std=c++20\n-iquote.\n")
+        (root / "compile_flags.txt").write_text("-xc++\n-std=c++23\n-iquote.\n")
         for name, text in files.items():
             (root / name).write_text(text)
         return check(root)

@@ -11,6 +11,7 @@
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
+#include <tuple>
 
 #include "base/log.h"
 #include "base/text.h"
@@ -375,7 +376,7 @@ absl::Status HeldFiles::WriteAgain(const std::string& name, const std::string& s
   // What another program has put there may be the only copy of something.
   if (struct stat other{}; stat(path.c_str(), &other) == 0 && other.st_size > 0 &&
                            file.descriptor_ != nullptr && file.descriptor_->IsOtherThan(other))
-    (void)link(path.c_str(), PathOf(format("replaced-{}-{}", name, other.st_ino)).c_str());
+    std::ignore = link(path.c_str(), PathOf(format("replaced-{}-{}", name, other.st_ino)).c_str());
   if (rename(scratch.c_str(), path.c_str()) != 0) return FailedCall("cannot rename the copy");
   file.descriptor_ = *copy;
   file.is_copy_ = true;

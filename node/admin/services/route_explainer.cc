@@ -232,8 +232,8 @@ void RouteExplainer::AddSignatureLine(const ExplainQuestion& question,
   }
   if (domain.empty()) return;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  const RouteSettings& route =
-      RouteProbeTask{question.destination, question.sender, policy}.Route();
+  const RouteProbeTask probe{question.destination, question.sender, policy};
+  const RouteSettings& route = probe.Route();
   const size_t signatures_max = SignaturesMax(route, route.host);
   if (signatures_max == 0)
     return AddLine("DKIM", "not signed: the route has dkim_signatures_max: 0", "", response);

@@ -100,7 +100,8 @@ def _build(release: str, folder: pathlib.Path) -> None:
         subprocess.run([ROOT / "ops/dev", "setup", group], check=True)
     jobs = int(subprocess.check_output([ROOT / "ops/container/compile-jobs"]))
     try:
-        subprocess.run([*bazel, "build", "--config=opt", f"--jobs={jobs}", *targets], cwd=source, check=True)
+        subprocess.run([*bazel, "build", "--config=opt", f"--jobs={jobs}", *targets], cwd=source, check=True,
+                       env={**os.environ, "CC": "/usr/bin/gcc"})  # Debian's: a newer one has further warnings.
         for target in targets:
             program = target.removeprefix("//").replace(":", "/")
             (folder / "programs" / program).parent.mkdir(parents=True, exist_ok=True)

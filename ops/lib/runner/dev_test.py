@@ -88,6 +88,17 @@ def only_bazel_7_gets_its_options():
             expect_equal("bazel7.bazelrc" in dev(DEBIAN, command, bazel=bazel)[1], wanted, f"{command} with {version}")
 
 
+def gcc_16_is_the_compiler_and_clang_the_fallback():
+    bazel = "[ $1 = --version ] || cat build/version.bazelrc"
+    for gcc, gcc_16, wanted in (("echo 16", "exit 1", "gcc"), ("echo 17", "echo 16", "gcc"),
+                                ("echo 12", "echo 16", "gcc-16"), ("echo 15", "exit 1", None),
+                                ("exit 1", "exit 1", None)):
+        code, said = dev(DEBIAN, "build", bazel=bazel, gcc=gcc, gcc_16=gcc_16)
+        expect_equal((code, re.findall(r"--config=gcc --repo_env=CC=/\S+/(\S+)", said)), (0, [wanted] * bool(wanted)),
+                     said)
+        expect_equal(("--config=clang" in said, "no GCC 16" in said), (not wanted, not wanted), said)
+
+
 def postfix_is_only_unpacked():
     code, said = dev(DEBIAN, "test")
     expect(code == 0 and re.search("apt-get download.* postfix ", said), said)
@@ -189,7 +200,7 @@ def main():
                  a_prebuilt_demo_needs_no_setup, help_installs_and_builds_nothing, little_memory_means_one_job,
                  without_the_registry_only_a_build_goes_on, what_ships_is_optimized, the_full_help_has_every_command,
                  the_list_of_tests_is_shown_on_a_terminal, default_versions_are_the_last_resort,
-                 only_bazel_7_gets_its_options):
+                 only_bazel_7_gets_its_options, gcc_16_is_the_compiler_and_clang_the_fallback):
         counter.run(case.__name__.replace("_", " "), case)
     providers = subprocess.getoutput("LC_ALL=C apt-cache showpkg mail-transport-agent").partition("Reverse Provides")[2]
     servers = set(re.findall(r"^\w\S+", providers, re.M))

@@ -41,7 +41,7 @@ def crc32c_uses_arms_instructions():
     data = random.Random(1).randbytes(200)
     with tempfile.TemporaryDirectory() as name:
         program, trace = pathlib.Path(name, "crc"), pathlib.Path(name, "trace")
-        subprocess.run(["aarch64-linux-gnu-g++", "-std=c++20", "-O2", "-Wall", "-Wextra", "-Werror", "-static",
+        subprocess.run(["aarch64-linux-gnu-g++", "-std=c++23", "-O2", "-Wall", "-Wextra", "-Werror", "-static",
                         "-iquote.", "base/crc32c.cc", "-xc++", "-", "-o", program],
                        input=MAIN, text=True, cwd=harness.ROOT, check=True)
         printed = subprocess.run(["qemu-aarch64", "-d", "in_asm", "-D", trace, program], input=data,
