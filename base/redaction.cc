@@ -58,7 +58,7 @@ std::string WithoutCredential(std::string_view text, std::string_view credential
         static_cast<size_t>(std::ranges::find_if_not(text, IsBase64Character) - text.begin());
     const std::string_view word = text.substr(0, std::max<size_t>(size, 1));
     const bool encodes = size > credential.size() && absl::Base64Unescape(ToAbsl(word), &decoded) &&
-                         decoded.find(credential) != std::string::npos;
+                         decoded.contains(credential);
     kept += encodes ? kRedacted : word;
     text.remove_prefix(word.size());
   }

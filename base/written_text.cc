@@ -26,7 +26,7 @@ bool IsUtf32(std::string_view bytes) {
 // CR LF becomes LF, and CR alone where no line ends otherwise: in a comment it would make one of
 // all that follows.
 std::string WithLineFeeds(std::string_view text) {
-  const bool only_returns = text.find('\n') == std::string_view::npos;
+  const bool only_returns = !text.contains('\n');
   std::string out;
   out.reserve(text.size());
   while (!text.empty()) {

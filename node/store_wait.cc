@@ -259,7 +259,7 @@ absl::Status StoreWait::RestartAfter(const absl::Status& error) {
   const std::string reason(Message(error));
   // Only the text shows which file has failed: those of the configuration are elsewhere.
   if (!WaitsForRepair() || IsBindFailure(error) || !raft::ReportsSystemError(reason) ||
-      (!absl::IsUnavailable(error) && reason.find(data_dir_) == std::string::npos))
+      (!absl::IsUnavailable(error) && !reason.contains(data_dir_)))
     return error;
   SetCause(absl::UnavailableError(reason));
   const absl::Duration pause = failures_ < kFailuresBeforeReadProbe ? kStorageRetry : kRestartPause;

@@ -104,7 +104,7 @@ std::string PlaceOf(const Target& target, const std::vector<std::string>& addres
   std::string place = format("+{}:{}:", target.host, target.port);
   for (const std::string& address : addresses) {
     if (place.back() != ':') place += ',';
-    place += address.find(':') == std::string::npos ? address : format("[{}]", address);
+    place += !address.contains(':') ? address : format("[{}]", address);
   }
   return place;
 }

@@ -40,7 +40,7 @@ AccessKey ClientAccessKey(std::string_view text) {
 
 AccessKey RecipientAccessKey(std::string_view text) {
   if (text.starts_with("*@")) text.remove_prefix(1);
-  if (text.find('@') == std::string_view::npos) return HostAccessKey(text);
+  if (!text.contains('@')) return HostAccessKey(text);
   const bool any_domain = text.size() > 1 && text.ends_with('@');
   const std::string key =
       PolicySender(format("{}{}", text, any_domain ? "any.example" : "")).value_or("");

@@ -119,7 +119,7 @@ std::optional<std::string> ParseBlocklistZone(std::string_view text) {
   text = text.substr(begin, text.find_last_not_of(" \t\r\n") + 1 - begin);
   if (text.ends_with('.')) text.remove_suffix(1);
   std::optional<std::string> zone = smtp::DomainKey(text);
-  if (!zone || zone->starts_with('[') || zone->find('.') == std::string::npos ||
+  if (!zone || zone->starts_with('[') || !zone->contains('.') ||
       zone->size() > kBlocklistZoneBytesMax) {
     return std::nullopt;
   }

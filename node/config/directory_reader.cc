@@ -38,7 +38,7 @@ std::optional<DirectoryServer> ParseDirectoryUrl(std::string_view written) {
   }
   const bool has_brackets = host.starts_with('[') && host.ends_with(']');
   server.host = has_brackets ? host.substr(1, host.size() - 2) : host;
-  if (has_brackets != (server.host.find(':') != std::string::npos)) return std::nullopt;
+  if (has_brackets != (server.host.contains(':'))) return std::nullopt;
   if (!ParseIpAddress(server.host))
     server.host = has_brackets ? "" : WrittenDomain(server.host).value_or("");
   if (server.host.empty() || port == 0 || port > UINT16_MAX) return std::nullopt;
@@ -49,7 +49,7 @@ std::optional<DirectoryServer> ParseDirectoryUrl(std::string_view written) {
 
 std::string ReadDistinguishedName(const ConfigScope& scope, std::string_view field) {
   std::string name(Trimmed(scope.RequiredText(field)));
-  if (!name.empty() && name.find('=') == std::string::npos) {
+  if (!name.empty() && !name.contains('=')) {
     scope.Problem(field,
                   format("`{}` is not a distinguished name, such as \"dc=example,dc=com\"", name));
   }
@@ -72,7 +72,7 @@ std::string ReadDirectoryFilter(const ConfigScope& scope) {
                   "\"(&(objectClass=person)(mail=*))\"");
   }
   for (const char* const placeholder : {"%s", "%u", "%d", "%n", "%{"}) {
-    if (filter.find(placeholder) == std::string::npos) continue;
+    if (!filter.contains(placeholder)) continue;
     scope.Problem("filter", format("`{}` is not replaced, because all entries are read at once; "
                                    "write `*` instead",
                                    placeholder));

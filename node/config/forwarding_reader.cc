@@ -28,8 +28,8 @@ void ReadForwarding(const ConfigScope& root, const PolicyReadOptions& options,
   ForwardingSettings& forwarding = settings->forwarding.emplace();
   const std::string text = scope.RequiredText("domain");
   forwarding.domain = WrittenDomain(text).value_or("");
-  if (!text.empty() && (forwarding.domain.find('.') == std::string::npos ||
-                        forwarding.domain.starts_with('[') || ParseIpAddress(text))) {
+  if (!text.empty() && (!forwarding.domain.contains('.') || forwarding.domain.starts_with('[') ||
+                        ParseIpAddress(text))) {
     scope.Problem("domain",
                   format("`{}` is not a valid domain, such as \"fwd.example.net\"", text));
   }

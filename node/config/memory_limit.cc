@@ -25,7 +25,7 @@ uint64_t LimitInFile(const std::string& path, std::string_view key = "", uint64_
 }
 
 bool ListsMemory(const std::string& controllers) {
-  return format(",{},", controllers).find(",memory,") != std::string::npos;
+  return format(",{},", controllers).contains(",memory,");
 }
 
 // The lines are "ID:CONTROLLERS:PATH". That of v2 has no controllers.

@@ -84,8 +84,7 @@ void ReadAttemptSettings(const ConfigScope& scope, AttemptSettings& attempts) {
   scope.ReadNumber("quarantine_after_crashes", &attempts.quarantine_after_crashes, 1, 100);
   for (int i = 0; i < scope.CountOf("source_addresses"); ++i) {
     const std::string text = scope.Text("source_addresses", i);
-    std::string& source =
-        text.find(':') == std::string::npos ? attempts.source_ipv4 : attempts.source_ipv6;
+    std::string& source = !text.contains(':') ? attempts.source_ipv4 : attempts.source_ipv6;
     if (!ParseIpAddress(text)) {
       scope.ProblemAt("source_addresses", i, format("`{}` is not an IP address", text));
     } else if (!source.empty()) {

@@ -31,7 +31,7 @@ std::optional<PoolAddress> ReadPoolAddress(const ConfigScope& scope) {
   PoolAddress address;
   const std::string name = scope.RequiredText("ehlo_name");
   const std::optional<std::string> key = smtp::DomainKey(name);
-  if (key && key->find('.') != std::string::npos) {
+  if (key && key->contains('.')) {
     address.ehlo_name = *key;
   } else if (!name.empty()) {
     scope.Problem("ehlo_name",

@@ -54,7 +54,7 @@ std::vector<std::string> AddressesClosedBy(const std::string& own, const std::st
   std::vector<std::string> closed;
   for (const SocketAddress& address : ServiceAddressesIn(wanted)) {
     for (const SocketAddress& one : ExpandDualStack(address)) {
-      const SocketAddress any{one.ip.find(':') == std::string::npos ? "0.0.0.0" : "::", one.port};
+      const SocketAddress any{!one.ip.contains(':') ? "0.0.0.0" : "::", one.port};
       if (std::ranges::count(open, one) + std::ranges::count(open, any) == 0)
         closed.push_back(one.ToString());
     }

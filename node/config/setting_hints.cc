@@ -142,8 +142,7 @@ std::optional<SettingPlace> SettingAt(std::string_view path) {
 std::optional<SettingPlace> FindSetting(std::string_view word) {
   const std::string name = PlainSettingName(word);
   for (const GuessedSetting& one : kGuessedSettings) {
-    if (format(" {} ", one.guesses).find(format(" {} ", name)) != std::string::npos)
-      return SettingAt(one.path);
+    if (format(" {} ", one.guesses).contains(format(" {} ", name))) return SettingAt(one.path);
   }
   for (const std::string& path : {name, name + "s"}) {
     if (std::optional<SettingPlace> top = SettingAt(path)) return top;
@@ -156,7 +155,7 @@ std::string UnknownFieldHint(const google::protobuf::Descriptor& type, std::stri
   names.reserve(static_cast<size_t>(type.field_count()));
   for (int i = 0; i < type.field_count(); ++i) names.emplace_back(type.field(i)->name());
   const std::string plain = PlainSettingName(name);
-  if (plain.find("alias") != std::string::npos) {
+  if (plain.contains("alias")) {
     return "use `holdfast recipients import --aliases` for a hosted domain, or `rules { "
            "redirect_to }` for the mail of your own clients";
   }

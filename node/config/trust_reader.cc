@@ -237,7 +237,7 @@ void ReadPageLogin(const ConfigScope& root, const PolicyReadOptions& options,
   const ConfigScope scope = root.Nested("page_login");
   PageLoginSettings read{scope.RequiredText("user"),
                          RequiredSecret(scope, "password_secret", options)};
-  if (read.user.find(':') != std::string::npos) {
+  if (read.user.contains(':')) {
     scope.Problem("user", "the user name must not contain a colon (HTTP Basic authentication)");
   }
   *login = std::move(read);

@@ -33,7 +33,7 @@ std::optional<std::string> PolicySender(std::string_view text) {
 }
 
 std::optional<std::string> WrittenDestination(std::string_view text) {
-  if (text.find('@') == std::string_view::npos) return WrittenDomain(text);
+  if (!text.contains('@')) return WrittenDomain(text);
   constexpr size_t kBytesMax = 254;
   std::optional<std::string> key = PolicySender(text);
   if (!key || key->starts_with('@') || key->size() > kBytesMax || !smtp::IsAscii(*key) ||

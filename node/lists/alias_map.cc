@@ -53,9 +53,8 @@ class AliasFileReader {
     rest = Trimmed(rest);
     std::string_view key = TakeListWord(&rest, " \t");
     // "example.com anything" only declares a virtual alias domain.
-    const bool declares_domain = key.find('.') != std::string_view::npos &&
-                                 rest.find('@') == std::string_view::npos &&
-                                 ReadListDomain(key).has_value();
+    const bool declares_domain =
+        key.contains('.') && !rest.contains('@') && ReadListDomain(key).has_value();
     if (declares_domain && (default_domain_.empty() || ReadListDomain(key) == default_domain_)) {
       return declarations_.Add(line_);
     }

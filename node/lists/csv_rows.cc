@@ -256,8 +256,7 @@ std::string ChangeFormulaGuards(std::string_view text, bool add) {
   for (size_t i = 0; i < text.size(); ++i) {
     const char c = text[i];
     const size_t first = at_start ? text.find_first_not_of('\'', i) : text.size();
-    const bool is_formula =
-        first < text.size() && std::string_view("=+-@").find(text[first]) != std::string_view::npos;
+    const bool is_formula = first < text.size() && std::string_view("=+-@").contains(text[first]);
     if (is_formula && add) changed += '\'';
     if (!is_formula || add || c != '\'') changed += c;
     at_start = c == ';' || IsAsciiControl(c) || (at_start && (c == ' ' || c == '"'));

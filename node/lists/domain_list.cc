@@ -32,7 +32,7 @@ std::optional<size_t> DomainFieldOf(std::string_view key) {
 
 // An IPv4 address is not.
 bool IsDottedDomain(std::string_view word) {
-  return word.find('.') != std::string_view::npos && ReadListDomain(word).has_value() &&
+  return word.contains('.') && ReadListDomain(word).has_value() &&
          word.find_first_not_of("0123456789.") != std::string_view::npos;
 }
 
@@ -99,8 +99,7 @@ class DomainFileReader {
       words.emplace_back(is_quoted ? word.substr(1, word.size() - 2) : word);
     }
     // Repeated blanks are one separator, so an empty profile is recognized by the contact's "@".
-    if (words.size() == 3 && words[2].find('@') != std::string::npos)
-      words.insert(words.end() - 1, "");
+    if (words.size() == 3 && words[2].contains('@')) words.insert(words.end() - 1, "");
     return words;
   }
 
@@ -164,7 +163,7 @@ class DomainFileReader {
       return wildcards_.Add(line);
     }
     const std::optional<ListAddress> name = ReadListAddress(format("@{}", key));
-    if (!name || name->domain.find('.') == std::string::npos) {
+    if (!name || !name->domain.contains('.')) {
       return file_.problems.Add(
           line, format("{} is not a domain, such as example.com", ListExcerpt(fields[0])));
     }

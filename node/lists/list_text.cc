@@ -17,9 +17,7 @@ namespace {
 constexpr std::string_view kByteOrderMark = "\uFEFF";
 
 // An earlier conversion has lost a letter, so the address would never match.
-bool HasReplacementCharacter(std::string_view text) {
-  return text.find("\uFFFD") != std::string_view::npos;
-}
+bool HasReplacementCharacter(std::string_view text) { return text.contains("\uFFFD"); }
 
 // nullopt: it is not UTF-16.
 std::optional<std::string> DecodeUtf16(std::string_view bytes, ListProblems* problems) {
@@ -82,7 +80,7 @@ std::string DecodeListText(std::string_view bytes, ListProblems* problems,
   const std::optional<std::string> converted =
       notes == nullptr ? DecodeUtf16(bytes, problems) : DecodeSavedText(bytes, &guessed, problems);
   const std::string_view source = converted ? std::string_view(*converted) : bytes;
-  if (source.find('\0') != std::string_view::npos) {
+  if (source.contains('\0')) {
     problems->Add(0,
                   "this is not a text file in UTF-8 or UTF-16; use the source of a Postfix map "
                   "instead of its .db file, and save a spreadsheet as CSV");
@@ -136,7 +134,7 @@ std::string_view TakeListWord(std::string_view* text, std::string_view ends) {
       quoted = !quoted;
     } else if (quoted && c == '\\' && end + 1 < text->size()) {
       ++end;
-    } else if (!quoted && ends.find(c) != std::string_view::npos) {
+    } else if (!quoted && ends.contains(c)) {
       break;
     }
   }
@@ -180,7 +178,7 @@ std::string InvalidAddressText(std::string_view text, std::string_view default_d
   if (HasReplacementCharacter(text)) {
     return format("{} contains a damaged character; type it again", excerpt);
   }
-  if (text.find('@') == std::string_view::npos && default_domain.empty()) {
+  if (!text.contains('@') && default_domain.empty()) {
     return format("{} is not a mail address: expected user@domain, or --domain with one domain",
                   excerpt);
   }

@@ -28,7 +28,7 @@ int AddressColumnRank(const std::string& name) {
                     "courriel", "correo"})) {
     return kCertainRank;
   }
-  if (key.find("email") != std::string::npos) return 2;
+  if (key.contains("email")) return 2;
   return IsAmong(key, {"address", "recipient", "to"}) ? 1 : 0;
 }
 
@@ -226,7 +226,7 @@ class MailingListReader {
   bool IsComment(const std::vector<std::string>& cells) const {
     const size_t column = list_.address_column;
     return cells.front().starts_with('#') &&
-           (column == 0 || column >= cells.size() || cells[column].find('@') == std::string::npos);
+           (column == 0 || column >= cells.size() || !cells[column].contains('@'));
   }
 
   MailingRow ReadRow(size_t line, const std::vector<std::string>& cells) {

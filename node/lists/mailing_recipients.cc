@@ -132,7 +132,7 @@ class MailingColumns {
                         format("two columns are named {}; rename one", ListExcerpt(column)));
         }
         // The whole text counts, as in earlier releases: other variables make it another mailing.
-        if (texts.find(name) != std::string::npos) variables_.emplace_back(std::move(name), i);
+        if (texts.contains(name)) variables_.emplace_back(std::move(name), i);
       }
     }
     // The order of the columns must not make it another mailing.
@@ -140,7 +140,7 @@ class MailingColumns {
     // Each part and header field may end with a text that precedes no tag.
     constexpr size_t kStandardPartsMax = 16;
     tagged["/"] += kStandardPartsMax + static_cast<size_t>(content.headers_size());
-    cost_.emplace(std::move(tagged), variables_, texts.find("each ") != std::string::npos);
+    cost_.emplace(std::move(tagged), variables_, texts.contains("each "));
   }
 
   const RowCostEstimate& cost() const { return *cost_; }
@@ -296,7 +296,7 @@ std::string_view AddressAsWritten(std::string_view cell) {
   if (open != std::string_view::npos && cell.ends_with('>')) {
     const std::string_view name = Trimmed(cell.substr(0, open));
     const std::string_view inside = Trimmed(cell.substr(open + 1, cell.size() - open - 2));
-    if (name.find('@') == std::string_view::npos || name == inside) cell = inside;
+    if (!name.contains('@') || name == inside) cell = inside;
   }
   constexpr std::string_view kScheme = "mailto:";
   return StartsWithIgnoringCase(cell, kScheme) ? cell.substr(kScheme.size()) : cell;

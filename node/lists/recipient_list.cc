@@ -45,7 +45,7 @@ bool HasColumnKey(const Keys& keys, std::string_view key) {
   return std::find(std::begin(keys), std::end(keys), key) != std::end(keys);
 }
 
-bool HasAtSign(std::string_view text) { return text.find('@') != std::string_view::npos; }
+bool HasAtSign(std::string_view text) { return text.contains('@'); }
 
 // Exchange lists addresses of other protocols next to those for SMTP.
 bool HasOtherAddressType(std::string_view text) {
@@ -184,7 +184,7 @@ struct ListEntry {
 
 ListEntry SplitListEntry(std::string_view line) {
   line = Trimmed(line);
-  if (line.ends_with('>') && line.find(':') == std::string_view::npos) {
+  if (line.ends_with('>') && !line.contains(':')) {
     line = WithoutDisplayName(line);
   }
   for (const std::string_view prefix : {"smtp:", "mailto:"}) {
@@ -378,7 +378,7 @@ std::optional<CsvLayout> DetectRecipientCsv(std::string_view text,
     const bool is_number = key.find_first_not_of("0123456789") == std::string::npos;
     if (HasColumnKey(wanted, key) && !is_number) return 3;
     if (HasColumnKey(kAddressAttributes, key) || HasColumnKey(kAddressColumns, key)) return 2;
-    return HasColumnKey(kUserColumns, key) || key.find("mail") != std::string::npos ? 1 : 0;
+    return HasColumnKey(kUserColumns, key) || key.contains("mail") ? 1 : 0;
   };
   std::optional<CsvLayout> layout = FindCsvHeader(text, HasAtSign, rank);
   // In a list of bare names, "mail" or "user" is a recipient.
@@ -478,7 +478,7 @@ class LdifReader {
 std::span<const std::string_view> AddressAttributes() { return kAddressAttributes; }
 
 bool IsOtherAddressType(std::string_view attribute, std::string_view value) {
-  return attribute == "proxyaddresses" && value.find(':') != std::string_view::npos &&
+  return attribute == "proxyaddresses" && value.contains(':') &&
          !StartsWithIgnoringCase(value, "smtp:");
 }
 

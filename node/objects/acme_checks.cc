@@ -84,7 +84,7 @@ absl::StatusOr<std::string> CertifiableName(std::string_view name) {
   }
   if (name.ends_with('.')) name.remove_suffix(1);
   std::optional<std::string> key = smtp::DomainKey(name);
-  if (!key || key->find('.') == std::string::npos || smtp::IpAddress::Parse(*key) ||
+  if (!key || !key->contains('.') || smtp::IpAddress::Parse(*key) ||
       key->find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-.") != std::string::npos) {
     return MakeStatus(kBad, "`{}` is not a fully qualified host name", name);
   }

@@ -15,7 +15,7 @@ std::string UserName(std::string_view text) {
   const bool is_name = !name.empty() && name.size() <= kUserNameBytesMax &&
                        std::all_of(name.begin(), name.end(), [](char c) {
                          return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||
-                                std::string_view("-_.+@").find(c) != std::string_view::npos;
+                                std::string_view("-_.+@").contains(c);
                        });
   return is_name ? name : "";
 }
@@ -33,7 +33,7 @@ absl::StatusOr<std::string> PreparedPassword(std::string_view password) {
   }
   char* prepared = nullptr;
   int reason = 0;
-  const bool done = password.find('\0') == std::string_view::npos &&
+  const bool done = !password.contains('\0') &&
                     gsasl_saslprep(std::string(password).c_str(), GSASL_ALLOW_UNASSIGNED, &prepared,
                                    &reason) == GSASL_OK;
   std::string text(done ? prepared : "");

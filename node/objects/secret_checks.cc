@@ -19,8 +19,7 @@ constexpr size_t kAuthorityBytesMax = 32 << 10;
 // longer file is probably the wrong file.
 bool HasLines(const std::string& value) {
   const size_t begin = value.find_first_not_of(" \t\r\n");
-  return begin != std::string::npos &&
-         (value[begin] == '{' || value.find("-----BEGIN ") != std::string::npos);
+  return begin != std::string::npos && (value[begin] == '{' || value.contains("-----BEGIN "));
 }
 
 // OpenSSL's own reader skips a block that is indented or follows other text.

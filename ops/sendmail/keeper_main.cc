@@ -71,8 +71,7 @@ std::string HostName() {
   hints.ai_flags = AI_CANONNAME;
   addrinfo* found = nullptr;
   std::string full = name.data();
-  if (full.find('.') == std::string::npos &&
-      getaddrinfo(full.c_str(), nullptr, &hints, &found) == 0) {
+  if (!full.contains('.') && getaddrinfo(full.c_str(), nullptr, &hints, &found) == 0) {
     if (found->ai_canonname != nullptr) full = found->ai_canonname;
     freeaddrinfo(found);
   }

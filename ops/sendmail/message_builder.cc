@@ -259,7 +259,7 @@ size_t FindLoneDot(std::string_view text, size_t scanned) {
   for (; at < text.size(); at = text.find('\n', at) + 1) {
     const std::string_view rest = text.substr(at);
     if (rest.starts_with(".\n") || rest.starts_with(".\r\n")) return at;
-    if (rest.find('\n') == std::string_view::npos) break;
+    if (!rest.contains('\n')) break;
   }
   return std::string_view::npos;
 }

@@ -110,12 +110,12 @@ void TakeValue(char option, const std::string& value, Options& options) {
 bool TakeWord(const std::string& word, const std::string* next, Options& options) {
   for (size_t at = 1; at < word.size(); ++at) {
     const char option = word[at];
-    if (kWithOwnWord.find(option) != std::string_view::npos) return false;
+    if (kWithOwnWord.contains(option)) return false;
     if (option == 'q') {  // Flushing the queue is automatic.
       options.task = Task::kNothing;
       return false;
     }
-    if (kWithValue.find(option) != std::string_view::npos) {
+    if (kWithValue.contains(option)) {
       if (at + 1 < word.size()) {
         TakeValue(option, word.substr(at + 1), options);
         return false;
@@ -127,7 +127,7 @@ bool TakeWord(const std::string& word, const std::string* next, Options& options
       TakeValue(option, *next, options);
       return true;
     }
-    if (kFlags.find(option) == std::string_view::npos) {
+    if (!kFlags.contains(option)) {
       options.problem = "unknown option -" + std::string(1, option);
       return false;
     }

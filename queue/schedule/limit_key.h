@@ -42,7 +42,7 @@ class LimitKey {
   bool is_next_hop() const { return text_.ends_with(kNextHopMark); }
   bool is_stream() const { return text_.ends_with(kStreamMark); }
   bool is_receiver() const { return text_.ends_with(kReceiverMark); }
-  bool is_scope() const { return is_receiver() && text_.find('\t') != std::string::npos; }
+  bool is_scope() const { return is_receiver() && text_.contains('\t'); }
   std::string_view name() const {
     const std::string_view text = text_;
     if (is_receiver()) return text.substr(0, text.find('\n'));

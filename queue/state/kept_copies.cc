@@ -53,8 +53,7 @@ command::CopyId ToCommand(const CopyKey& key) {
 std::optional<CopyKey> FromCommand(const command::CopyId& id) {
   const std::optional<QueueId> queue_id = QueueId::Parse(id.queue_id());
   const bool fits = id.destination().size() <= kDestinationBytesMax &&
-                    id.destination().find('\0') == std::string::npos &&
-                    id.address().size() <= kCopyAddressBytesMax;
+                    !id.destination().contains('\0') && id.address().size() <= kCopyAddressBytesMax;
   if (!queue_id || !fits) return std::nullopt;
   return CopyKey{id.destination(), id.ended_us(), *queue_id, id.address()};
 }

@@ -105,7 +105,7 @@ absl::StatusOr<std::optional<ListedBody>> BodyLister::Next() {
       status = rest->status();
     }
     // A damaged table hides many intact bodies, whose messages must not be held as lost.
-    if (!status.ok() && status.ToString().find(".sst") != std::string::npos) {
+    if (!status.ok() && status.ToString().contains(".sst")) {
       return engine_.CheckRead(status, "listing bodies");
     }
     HOLDFAST_RETURN_IF_ERROR(FromRocksDb(status, "listing bodies"));

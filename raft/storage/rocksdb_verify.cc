@@ -262,8 +262,7 @@ class PacedFiles final : public rocksdb::FileSystemWrapper {
 
 // Other errors, such as too many open files, say nothing about the file.
 bool IsFileDamage(const absl::Status& status) {
-  return absl::IsDataLoss(status) ||
-         holdfast::Message(status).find("Input/output error") != std::string_view::npos;
+  return absl::IsDataLoss(status) || holdfast::Message(status).contains("Input/output error");
 }
 
 absl::Status NoteFileResult(const absl::Status& status, const ReadPace& pace, FileCheck& check) {
@@ -335,7 +334,7 @@ absl::StatusOr<FileCheck> VerifyOpenFiles(Engine& engine, const ReadPace& pace) 
 std::string WithDamagedTables(rocksdb::Env& env, const std::string& directory,
                               std::string failure) {
   const auto tables = StoreFilesWith(env, directory, ".sst");
-  if (!tables.ok() || failure.find(".sst") != std::string::npos) return failure;
+  if (!tables.ok() || failure.contains(".sst")) return failure;
   for (const std::string& path : *tables) {
     if (IsFileDamage(VerifyTableFile(env, path))) failure += "; unreadable table: " + path;
   }

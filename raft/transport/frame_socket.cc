@@ -101,7 +101,7 @@ std::string PeerOf(int fd) {
   std::string_view text = host;
   // An IPv4 client on a dual-stack socket.
   if (text.starts_with("::ffff:")) text.remove_prefix(7);
-  if (text.find(':') == std::string_view::npos) return holdfast::format("ipv4:{}:{}", text, port);
+  if (!text.contains(':')) return holdfast::format("ipv4:{}:{}", text, port);
   return holdfast::format("ipv6:%5B{}%5D:{}", text, port);
 }
 

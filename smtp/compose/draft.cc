@@ -14,7 +14,7 @@ namespace {
 
 std::string DisplayNameOf(std::string_view phrase) {
   if (phrase.size() < 2 || phrase.front() != '"' || phrase.back() != '"') {
-    if (phrase.find("=?") == std::string_view::npos) return std::string(phrase);
+    if (!phrase.contains("=?")) return std::string(phrase);
     return SubjectText(format("Subject: {}\r\n", phrase));
   }
   std::string name;
@@ -30,7 +30,7 @@ absl::StatusOr<NamedAddress> ParseAddressEntry(std::string_view text, bool clean
   const AddressParts parts = SplitDisplayName(text);
   NamedAddress parsed{DisplayNameOf(parts.name), std::string(parts.address)};
   // An address with a tag is checked when the template is rendered.
-  if (parsed.address.find("{{") != std::string::npos) return parsed;
+  if (parsed.address.contains("{{")) return parsed;
   if (clean) {
     const absl::StatusOr<WrittenAddress> written = ReadAddress(parts.address);
     if (written.ok()) parsed.address = written->path.mailbox();
@@ -59,7 +59,7 @@ absl::StatusOr<std::vector<NamedAddress>> ParseAddressEntries(std::string_view t
 
 std::string DraftErrorPointer(const absl::Status& error) {
   const std::string_view member = Message(error).substr(0, Message(error).find(": "));
-  if (member.find(' ') != std::string_view::npos) return "";
+  if (member.contains(' ')) return "";
   return format("/{}", member);
 }
 

@@ -16,7 +16,7 @@ void AddUnsubscribeTargets(std::string_view members, size_t depth_left,
   while (const std::optional<Member> member = TakeMember(members)) {
     if (member->value.kind == ValueKind::kObject && depth_left > 0) {
       AddUnsubscribeTargets(member->value.bytes, depth_left - 1, targets);
-    } else if (ToLowerAscii(member->name).find("unsubscribe") != std::string::npos) {
+    } else if (ToLowerAscii(member->name).contains("unsubscribe")) {
       targets.insert(LinkTarget(member->value.bytes));
     }
   }

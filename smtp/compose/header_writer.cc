@@ -31,7 +31,7 @@ bool AllowsEncodedWords(std::string_view name) {
          !IsNameAmong(name, {"message-id", "in-reply-to", "references", "date", "feedback-id"});
 }
 
-bool MayLookEncoded(std::string_view text) { return text.find("=?") != std::string_view::npos; }
+bool MayLookEncoded(std::string_view text) { return text.contains("=?"); }
 
 // Removes the first word with the blanks before it.
 std::string_view TakeSpacedWord(std::string_view& text) {
@@ -101,10 +101,9 @@ void PutDisplayName(std::string_view name, FieldLines& lines) {
   if (!IsAscii(name) || MayLookEncoded(name) || name.size() > kPlainNameBytesMax) {
     return lines.PutEncoded(name);
   }
-  const bool atoms = name.find("  ") == std::string_view::npos &&
-                     std::all_of(name.begin(), name.end(), [](char c) {
-                       return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == ' ';
-                     });
+  const bool atoms = !name.contains("  ") && std::all_of(name.begin(), name.end(), [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == ' ';
+  });
   lines.Put(" ", atoms ? std::string(name) : QuotedString(name));
 }
 

@@ -435,7 +435,7 @@ absl::StatusOr<std::string> UnusedSeed(const CompiledTemplate& compiled, const s
   }
   if (attached.empty()) return seed;
   std::string unused = format("{:08x}", Crc32c(attached));
-  if (attached.find(format("_{}", unused)) == std::string::npos) return unused;
+  if (!attached.contains(format("_{}", unused))) return unused;
   return DraftError("attachments", "a message contains the boundary; give it another type");
 }
 

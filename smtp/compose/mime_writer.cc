@@ -72,8 +72,7 @@ absl::StatusOr<std::string> ContentTypeOf(const Attachment& attachment) {
   }
   // These types must not be base64 (RFC 2045 6.4).
   if (bare.starts_with("multipart/") || bare.starts_with("message/")) type = kAnyOctets;
-  const bool lacks_charset = bare.starts_with("text/") &&
-                             lower.find("charset=") == std::string::npos &&
+  const bool lacks_charset = bare.starts_with("text/") && !lower.contains("charset=") &&
                              !IsAscii(attachment.content) && IsUtf8(attachment.content);
   return format("{}{}", type, lacks_charset ? "; charset=utf-8" : "");
 }

@@ -50,7 +50,7 @@ class DialectScan {
     if (!before.ends_with('\\')) return;
     const char previous = before.size() > 1 ? before[before.size() - 2] : ' ';
     const bool is_in_word = absl::ascii_isalnum(static_cast<unsigned char>(previous)) ||
-                            std::string_view(":\\}").find(previous) != std::string_view::npos;
+                            std::string_view(":\\}").contains(previous);
     (is_in_word ? only_mustache_ : suggests_handlebars_) = true;
   }
 

@@ -59,7 +59,7 @@ bool NeedsNoSemicolon(std::string_view name) {
       "sup1 sup2 sup3 szlig thorn times yen ";
   const std::string word = format(" {} ", ToLowerAscii(name));
   return kOthers.find(word) != kOthers.npos || kAccents.find(word) != kAccents.npos ||
-         (std::string_view("aceinouy").find(word[1]) != std::string_view::npos &&
+         (std::string_view("aceinouy").contains(word[1]) &&
           kAccents.find(" " + word.substr(2)) != kAccents.npos);
 }
 
@@ -99,7 +99,7 @@ class LinkReplacer {
     if (links_ == kTrackedLinksMax) return "";
     const std::string target = LinkTarget(url);
     if (target.empty() || unsubscribe_.contains(target) ||
-        ToLowerAscii(target).find("unsubscribe") != std::string::npos) {
+        ToLowerAscii(target).contains("unsubscribe")) {
       return "";
     }
     ++links_;

@@ -165,7 +165,7 @@ absl::StatusOr<DkimKey> DkimKey::Parse(std::string_view text) {
     }
     return key;
   }
-  if (text.find("ENCRYPTED") != std::string_view::npos) {
+  if (text.contains("ENCRYPTED")) {
     return absl::InvalidArgumentError(
         "the key has a passphrase: remove it with `openssl pkey -in FILE -out PLAIN`");
   }

@@ -38,8 +38,7 @@ bool IsMxPattern(std::string_view text) {
   const auto is_allowed = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
   };
-  return !text.empty() && text.front() != '.' && text.back() != '.' &&
-         text.find("..") == std::string_view::npos &&
+  return !text.empty() && text.front() != '.' && text.back() != '.' && !text.contains("..") &&
          std::all_of(text.begin(), text.end(), is_allowed);
 }
 

@@ -108,7 +108,7 @@ absl::StatusOr<MtaStsPolicy> ParseMtaStsPolicy(std::string_view text) {
   std::set<std::string_view> seen;
   while (!text.empty()) {
     std::string_view value = TakeUntil('\n', &text);
-    if (value.find(':') == std::string_view::npos) continue;
+    if (!value.contains(':')) continue;
     const std::string_view key = Trimmed(TakeUntil(':', &value));
     value = Trimmed(value);
     if (key == "mx") {

@@ -30,7 +30,7 @@ bool InNetwork(const IpAddress& address, const IpAddress& base, int bits) {
 
 // A valid domain with at least two labels.
 bool IsMailDomain(std::string_view domain) {
-  if (domain.size() > kDnsNameBytesMax || domain.find('.') == std::string_view::npos) return false;
+  if (domain.size() > kDnsNameBytesMax || !domain.contains('.')) return false;
   while (true) {
     const size_t dot = std::min(domain.find('.'), domain.size());
     if (dot == 0 || dot > kLabelBytesMax) return false;

@@ -33,7 +33,7 @@ struct Macro {
 
   static std::optional<Macro> Parse(std::string_view text) {
     Macro macro;
-    if (text.empty() || kMacroLetters.find(Lower(text[0])) == std::string_view::npos) {
+    if (text.empty() || !kMacroLetters.contains(Lower(text[0]))) {
       return std::nullopt;
     }
     macro.letter = text[0];
@@ -73,7 +73,7 @@ struct Macro {
   static std::string Escaped(std::string_view text) {
     std::string out;
     for (const char c : text) {
-      if (IsAlpha(c) || IsDigit(c) || std::string_view("-._~").find(c) != std::string_view::npos) {
+      if (IsAlpha(c) || IsDigit(c) || std::string_view("-._~").contains(c)) {
         out += c;
       } else {
         out += format("%{:02x}", static_cast<unsigned char>(c));
@@ -87,7 +87,7 @@ struct Macro {
 size_t PieceBytes(std::string_view text) {
   if (text[0] != '%') return text[0] > ' ' && text[0] <= '~' ? 1 : 0;
   if (text.size() < 2) return 0;
-  if (std::string_view("%_-").find(text[1]) != std::string_view::npos) return 2;
+  if (std::string_view("%_-").contains(text[1])) return 2;
   const size_t end = text.find('}');
   if (text[1] != '{' || end == std::string_view::npos) return 0;
   return Macro::Parse(text.substr(2, end - 2)) ? end + 1 : 0;
@@ -145,8 +145,7 @@ bool TakeBits(std::string_view* text, SpfTerm* term) {
 bool TakeNetwork(std::string_view text, bool v4, SpfTerm* term) {
   const size_t slash = text.find('/');
   const std::optional<IpAddress> address = IpAddress::Parse(text.substr(0, slash));
-  if (!address || (v4 && text.find(':') != std::string_view::npos) ||
-      (!v4 && text.find(':') == std::string_view::npos)) {
+  if (!address || (v4 && text.contains(':')) || (!v4 && !text.contains(':'))) {
     return false;
   }
   term->address = *address;
@@ -227,7 +226,7 @@ absl::StatusOr<SpfTerm> ParseSpfTerm(std::string_view word) {
   if (mark > 0 && mark < word.size() && word[mark] == '=') {
     good = TakeModifier(word.substr(0, mark), word.substr(mark + 1), &term);
   } else if (mark > 0) {
-    const bool qualified = std::string_view("+-~?").find(word[0]) != std::string_view::npos;
+    const bool qualified = std::string_view("+-~?").contains(word[0]);
     if (qualified) term.qualifier = word[0];
     const size_t begin = qualified ? 1 : 0;
     good = TakeMechanism(Lowered(word.substr(begin, mark - begin)), word.substr(mark), &term);

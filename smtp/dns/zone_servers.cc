@@ -25,7 +25,7 @@ std::optional<std::string> ParentOf(const std::string& name) {
   const size_t dot = name.find('.');
   if (dot == std::string::npos) return std::nullopt;
   const std::string parent = name.substr(dot + 1);
-  return parent.find('.') == std::string::npos ? std::nullopt : std::optional(parent);
+  return !parent.contains('.') ? std::nullopt : std::optional(parent);
 }
 
 }  // namespace

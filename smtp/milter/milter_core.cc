@@ -78,7 +78,7 @@ std::optional<std::string> FoldedMilterValue(std::string_view value) {
     std::string_view line = value.substr(0, value.find('\n'));
     value.remove_prefix(std::min(value.size(), line.size() + 1));
     if (line.ends_with('\r')) line.remove_suffix(1);
-    if (line.find('\r') != std::string_view::npos) return std::nullopt;
+    if (line.contains('\r')) return std::nullopt;
     if (line.empty()) continue;
     if (!first) folded.append(IsBlank(line.front()) ? "\r\n" : "\r\n\t");
     folded.append(line);
@@ -194,7 +194,7 @@ absl::Status MilterCore::OnPacket(const MilterPacket& packet) {
     return OnNegotiation(packet.payload);
   }
   if (packet.type == 'p') return absl::OkStatus();  // Progress: the shell restarts its timer.
-  if (std::string_view("acdrsty4").find(packet.type) != std::string_view::npos) {
+  if (std::string_view("acdrsty4").contains(packet.type)) {
     return OnVerdict(packet);
   }
   if (stage_ != MilterStage::kEndOfMessage) return BadMilterPacket("an unexpected", packet.type);

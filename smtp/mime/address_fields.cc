@@ -23,8 +23,7 @@ bool MayHaveBareName(std::string_view value) {
   while (const std::optional<AddressToken> token = TakeAddressToken(value)) {
     if (token->kind == AddressToken::kComment) continue;
     if (is_bare && token->kind == AddressToken::kSpecial && !token->Is('<')) return true;
-    is_bare =
-        token->kind != AddressToken::kSpecial && token->text.find('@') == std::string_view::npos;
+    is_bare = token->kind != AddressToken::kSpecial && !token->text.contains('@');
   }
   return is_bare;
 }
@@ -89,7 +88,7 @@ std::optional<std::string> QualifiedValue(const HeaderField& field, std::string_
     return std::nullopt;
   // No second author is invented, and no address that a permitted sender may not use is hidden.
   if ((known == &kFromField || known == &kSenderField) &&
-      (list.addresses.size() > 1 || value.find('@') != std::string_view::npos))
+      (list.addresses.size() > 1 || value.contains('@')))
     return std::nullopt;
   if (std::ranges::adjacent_find(list.addresses, IsNameInTwoParts) != list.addresses.end())
     return std::nullopt;

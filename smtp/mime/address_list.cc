@@ -55,8 +55,7 @@ bool IsEncodedName(std::string_view word) {
 // Whether the token may stand in a display name as it is.
 bool FitsPhrase(const AddressToken& token) {
   const std::string_view text = token.text;
-  if (token.is_open || token.kind == AddressToken::kSpecial ||
-      text.find("\\\r") != std::string_view::npos ||
+  if (token.is_open || token.kind == AddressToken::kSpecial || text.contains("\\\r") ||
       std::ranges::any_of(text, [](char c) { return IsControlByte(c) && !IsListBlank(c); }))
     return false;
   return token.kind != AddressToken::kText ||
@@ -107,7 +106,7 @@ std::string RepairedPhrase(std::string_view name) {
 class AddressListReader {
  public:
   AddressListReader(std::string_view text, AddressRole role)
-      : rest_(text), role_(role), has_group_end_(text.find(';') != std::string_view::npos) {}
+      : rest_(text), role_(role), has_group_end_(text.contains(';')) {}
 
   AddressList Read() {
     while (const std::optional<AddressToken> token = Next()) Take(*token);
@@ -149,7 +148,7 @@ class AddressListReader {
     if (has_comments_ || !rest_.starts_with('(')) {
       const std::optional<AddressToken> token = TakeAddressToken(rest_);
       if (!token || token->kind != AddressToken::kComment || !token->is_open ||
-          token->text.find('@') == std::string_view::npos)
+          !token->text.contains('@'))
         return token;
       if (role_ == AddressRole::kRecipient) {
         list_.odd.push_back(WithoutBlanks(token->text));
@@ -229,7 +228,7 @@ class AddressListReader {
     word.written = Spanning(word.written, token.text);
     if (token.kind == AddressToken::kText) {
       word.text += token.text;
-      word.has_at |= token.text.find('@') != std::string_view::npos;
+      word.has_at |= token.text.contains('@');
       return;
     }
     for (const char c : token.text) {
@@ -380,8 +379,7 @@ std::string WriteMailbox(const ListedAddress& mailbox) {
   }
   const std::string_view name = mailbox.name;
   std::string phrase = IsValidPhrase(name) ? std::string(name) : RepairedPhrase(name);
-  if (!mailbox.comment.empty() && name.find('(') == std::string_view::npos)
-    phrase.append(" ").append(mailbox.comment);
+  if (!mailbox.comment.empty() && !name.contains('(')) phrase.append(" ").append(mailbox.comment);
   return phrase + " <" + text + ">";
 }
 

@@ -26,7 +26,7 @@ bool LeadsToName(std::string_view gap, bool next_leads_to_name) {
 
 bool IsAccountName(std::string_view word) {
   const auto fits = [](char c) {
-    return IsLetterOrDigit(c) || std::string_view("._-+'").find(c) != std::string_view::npos;
+    return IsLetterOrDigit(c) || std::string_view("._-+'").contains(c);
   };
   return !word.empty() && (IsLetterOrDigit(word.front()) || word.front() == '_') &&
          IsLetterOrDigit(word.back()) && std::ranges::all_of(word, fits);

@@ -209,12 +209,12 @@ std::vector<Word> WordsOfAddresses(std::string_view text) {
     if (first == '"') size = EnclosedBytes(text, '"', '"');
     if (first == '(') size = EnclosedBytes(text, '(', ')');
     if (first == '<') size = std::min(text.find('>'), text.size() - 1) + 1;
-    const bool special = std::string_view("\"(<>,:;").find(first) != std::string_view::npos;
+    const bool special = std::string_view("\"(<>,:;").contains(first);
     if (!special) size = std::min(text.find_first_of(" \t\"(<>,:;"), text.size());
     word.text = text.substr(0, size);
     text.remove_prefix(size);
-    const bool of_address = first == '<' || word.text.find('@') != std::string::npos ||
-                            (!text.empty() && text.front() == '@');
+    const bool of_address =
+        first == '<' || word.text.contains('@') || (!text.empty() && text.front() == '@');
     if (IsSevenBit(word.text) || (of_address && first != '"' && first != '(')) continue;
     if (first == '(') {
       std::string comment;

@@ -53,7 +53,7 @@ std::optional<std::string> EncodedWordOctets(std::string_view encoding, std::str
 
 // Whether a mail reader may show an '@' for this text. An encoded word that we cannot decode may.
 bool MayShowAddress(std::string_view text) {
-  if (text.find('@') != std::string_view::npos) return true;
+  if (text.contains('@')) return true;
   for (size_t begin = text.find("=?"); begin != std::string_view::npos; begin = text.find("=?")) {
     text.remove_prefix(begin + 2);
     std::array<std::string_view, 3> parts;  // Charset, encoding and text, each ended by '?'.
@@ -87,8 +87,7 @@ class FromReader {
       } else if (token->kind == AddressToken::kSpecial) {
         ReadSpecial(*token);
       } else {
-        has_at_ |=
-            token->kind == AddressToken::kText && token->text.find('@') != std::string_view::npos;
+        has_at_ |= token->kind == AddressToken::kText && token->text.contains('@');
         std::ranges::copy_if(token->text, std::back_inserter(piece_),
                              [](char c) { return c != '\r' && c != '\n'; });
       }
@@ -109,7 +108,7 @@ class FromReader {
  private:
   void ReadSpecial(const AddressToken& token) {
     if (token.Is(',') || token.Is(';')) return EndEntry();
-    const bool is_route = piece_.starts_with('@') && piece_.find(':') == std::string::npos;
+    const bool is_route = piece_.starts_with('@') && !piece_.contains(':');
     if (!token.Is(':') || (has_at_ && !is_route)) return EndPiece();
     // A group's name, or a route in front of an address: <@a.example:b@c.example>.
     piece_.clear();

@@ -52,8 +52,7 @@ class FieldReader {
   std::string Word(std::string_view ends) {
     SkipBlanks();
     size_t size = 0;
-    while (size < rest_.size() && !IsBlankOrLineEnd(rest_[size]) &&
-           ends.find(rest_[size]) == std::string_view::npos) {
+    while (size < rest_.size() && !IsBlankOrLineEnd(rest_[size]) && !ends.contains(rest_[size])) {
       ++size;
     }
     const std::string word(rest_.substr(0, size));

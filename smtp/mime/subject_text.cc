@@ -97,7 +97,7 @@ std::string DecodeAnyEncodedWords(std::string_view text) { return DecodeWords(te
 
 std::optional<std::string> ToUtf8(std::string_view charset, std::string_view bytes) {
   // To iconv, an empty name is the locale's, and a slash begins options.
-  if (charset.empty() || charset.find('/') != std::string_view::npos) return std::nullopt;
+  if (charset.empty() || charset.contains('/')) return std::nullopt;
   std::string name = ToLowerAscii(charset);
   // Mail programs use these labels for Microsoft's larger character sets.
   if (name == "ks_c_5601-1987") name = "cp949";

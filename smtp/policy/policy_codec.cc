@@ -120,7 +120,7 @@ std::string PolicyRequest(const CheckQuestion& rcpt, std::string_view instance,
     add(format("ccert_{}", name), "");
   add("encryption_protocol", client.tls.version);
   add("encryption_cipher", client.tls.cipher);
-  const char* const bits = client.tls.cipher.find("128") == std::string::npos ? "256" : "128";
+  const char* const bits = !client.tls.cipher.contains("128") ? "256" : "128";
   add("encryption_keysize", client.tls.active ? bits : "0");
   add("policy_context", context);
   return request + "\n";
@@ -141,7 +141,7 @@ absl::StatusOr<std::optional<PolicyAnswer>> ParsePolicyAnswer(std::string_view r
       answer.bytes = at;
       return std::optional(std::move(answer));
     }
-    if (line.find('=') == std::string_view::npos) {
+    if (!line.contains('=')) {
       return MakeStatus(absl::StatusCode::kInvalidArgument,
                         "its answer `{}` is not of the form name=value", Printable(line, 100));
     }

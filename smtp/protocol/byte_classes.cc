@@ -22,7 +22,7 @@ using ByteLanes = hn::CappedTag<int8_t, kBlockBytes>;
 HWY_INLINE uint64_t BitsOf(hn::Mask<ByteLanes> mask) {
   uint64_t bits = 0;
   hn::StoreMaskBits(ByteLanes(), mask, reinterpret_cast<uint8_t*>(&bits));
-  return std::endian::native == std::endian::little ? bits : __builtin_bswap64(bits);
+  return std::endian::native == std::endian::little ? bits : std::byteswap(bits);
 }
 
 inline ByteClasses ClassifyVectors(const char* block) {

@@ -70,7 +70,7 @@ std::string MatchableText(std::string_view reply) {
   for (std::string_view rest = lower; !rest.empty();) {
     const std::string_view word = rest.substr(0, rest.find(' '));
     rest.remove_prefix(std::min(word.size() + 1, rest.size()));
-    const bool is_address = word.find('@') != std::string_view::npos;
+    const bool is_address = word.contains('@');
     if (word.empty() || word == "/" || is_address || ParseEnhancedCode(word)) continue;
     text.append(word).push_back(' ');
   }

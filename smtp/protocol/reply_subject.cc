@@ -33,7 +33,7 @@ struct ReplyWord {
 };
 
 bool IsListed(std::string_view list, const ReplyWord& word) {
-  return list.find(std::string(" ").append(word.text).append(" ")) != std::string_view::npos;
+  return list.contains(std::string(" ").append(word.text).append(" "));
 }
 
 bool NamesRecipient(const ReplyWord& word) {

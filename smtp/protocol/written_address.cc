@@ -62,7 +62,7 @@ std::optional<Path> ReadBarePath(std::string_view text, const AddressForms& form
   }
   PathRules rules;
   rules.allow_utf8 = true;
-  if (text.find('@') == std::string_view::npos) {
+  if (!text.contains('@')) {
     return ParseMailbox(format("{}@{}", text, forms.default_domain), rules).path;
   }
   if (text.ends_with('.')) text.remove_suffix(1);
@@ -92,7 +92,7 @@ absl::StatusOr<WrittenAddress> ReadAddress(std::string_view text, const AddressF
   // An unpaired quote must not hide an address.
   const bool is_quoted = parts.name.starts_with('"') && parts.name.ends_with('"') &&
                          FindOutsideQuotes(parts.name, '@') == parts.name.size();
-  if (parts.name.find('@') != std::string_view::npos && !is_quoted &&
+  if (parts.name.contains('@') && !is_quoted &&
       !EqualsIgnoreCase(WithoutQuotes(parts.name), parts.address)) {
     return AddressError(text, "has more than one address");
   }

@@ -41,12 +41,12 @@ size_t ReadTag(std::string_view html, std::string& text) {
   if (html.starts_with("<!--")) return through("-->");
   const size_t start = html.starts_with("</") ? 2 : 1;
   const std::string_view name = html.substr(start, html.find_first_of("<>/ \t\r\n", start) - start);
-  if (name.empty() || name.find('@') != std::string_view::npos) {
+  if (name.empty() || name.contains('@')) {
     text.push_back('<');
     return 1;
   }
   const auto is_among = [word = format(" {} ", name)](std::string_view names) {
-    return names.find(word) != std::string_view::npos;
+    return names.contains(word);
   };
   if (start == 1 && is_among(" style script title ")) return through(format("</{}>", name));
   if (is_among(" p pre table blockquote hr h1 h2 h3 h4 ")) text.append("\n\n");
@@ -66,7 +66,7 @@ std::string TextOfHtml(std::string_view html) {
     } else if (rest.front() == '&') {
       at += ReadReference(rest, text);
     } else {
-      const bool is_blank = std::string_view(" \t\r\n").find(html[at]) != std::string_view::npos;
+      const bool is_blank = std::string_view(" \t\r\n").contains(html[at]);
       if (!is_blank || !text.ends_with('\n')) text.push_back(html[at]);
       ++at;
     }

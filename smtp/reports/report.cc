@@ -21,7 +21,7 @@ std::string WithoutType(const std::string& value) {
   const size_t semicolon = value.find(';');
   if (semicolon == std::string::npos) return value;
   const std::string_view type = Trimmed(std::string_view(value).substr(0, semicolon));
-  if (type.find(' ') != std::string_view::npos) return value;
+  if (type.contains(' ')) return value;
   return std::string(Trimmed(std::string_view(value).substr(semicolon + 1)));
 }
 
@@ -204,7 +204,7 @@ bool IsMultipartReport(std::string_view header) {
 }
 
 bool IsFromMailerDaemon(std::string_view header) {
-  return ToLowerAscii(FirstValue(header, "From")).find("mailer-daemon@") != std::string::npos;
+  return ToLowerAscii(FirstValue(header, "From")).contains("mailer-daemon@");
 }
 
 // If a report's declared boundary is not in its body, returns it with its first delimiter's.
@@ -214,7 +214,7 @@ std::optional<std::string> WithActualBoundary(std::string_view content) {
   if (!IsMultipartReport(header) || start == std::string_view::npos) return std::nullopt;
   const std::string_view body = content.substr(start + 1);
   const std::string declared = ParseContentType(FirstValue(header, "Content-Type")).boundary;
-  if (body.find(format("--{}", declared)) != std::string_view::npos) return std::nullopt;
+  if (body.contains(format("--{}", declared))) return std::nullopt;
   return format("Content-Type: multipart/report; boundary=\"{}\"\r\n\r\n{}",
                 Trimmed(body.substr(0, body.find('\n')).substr(2)), body);
 }

@@ -51,7 +51,7 @@ std::string_view LeadingAddress(std::string_view line) {
   line.remove_prefix(std::min(line.find_first_not_of("<\"*> "), line.size()));
   std::string_view word = line.substr(0, line.find_first_of("<>\":) \t"));
   while (word.ends_with('.')) word.remove_suffix(1);
-  return word.find('@') == std::string_view::npos || word.starts_with('(') ? "" : word;
+  return !word.contains('@') || word.starts_with('(') ? "" : word;
 }
 
 // The text from the first reply that it quotes to the end of that paragraph; empty without one.
@@ -102,8 +102,8 @@ bool StatesMailFailure(std::string_view text) {
   for (std::string_view rest = line; !rest.empty();) {
     const std::string_view sentence = rest.substr(0, rest.find(". "));
     rest.remove_prefix(std::min(sentence.size() + 2, rest.size()));
-    const bool names_mail = sentence.find('@') != std::string_view::npos ||
-                            Says(sentence, "message|{e,}mail|recipient|following address");
+    const bool names_mail =
+        sentence.contains('@') || Says(sentence, "message|{e,}mail|recipient|following address");
     if (names_mail && Says(sentence, kFailureStatements)) return true;
   }
   return false;

@@ -106,7 +106,7 @@ void ProxyHeaderParser::ReadText() {
   if (words.size() != 5) return Fail("it does not have two addresses and two ports");
   // An IPv6 address may be IPv4-mapped, so the family is taken from its text.
   const auto parse = [v6](std::string_view text) {
-    const bool fits = (text.find(':') != std::string_view::npos) == v6;
+    const bool fits = (text.contains(':')) == v6;
     return fits ? IpAddress::Parse(text) : std::nullopt;
   };
   const std::optional<IpAddress> source = parse(words[1]);

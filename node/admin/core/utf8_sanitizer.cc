@@ -18,8 +18,8 @@ using google::protobuf::Reflection;
 // nullopt: the text can stay.
 std::optional<std::string> Sanitized(const FieldDescriptor* field, const std::string& text) {
   // A reason has one line. Files and a list's values are sent back, so they must not change.
-  if (NamesLoginUser(text) && text.find('\n') == std::string::npos &&
-      field->name() != "policy_text" && field->name() != "variables")
+  if (NamesLoginUser(text) && !text.contains('\n') && field->name() != "policy_text" &&
+      field->name() != "variables")
     return MendUtf8(WithoutLoginUser(text));
   return IsUtf8(text) ? std::nullopt : std::optional(MendUtf8(text));
 }

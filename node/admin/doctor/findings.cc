@@ -120,7 +120,7 @@ void AdviseAddresses(const std::string& name, const MemberFacts& member, std::op
   for (const std::string& address : addresses) {
     const std::optional<AddressBytes> bytes = ParseIpAddress(address);
     if (!bytes || IsPrivate(*bytes) || IsLoopback(*bytes)) continue;
-    const bool is_v6 = address.find(':') != std::string::npos;
+    const bool is_v6 = address.contains(':');
     finding->publish.push_back({name, is_v6 ? "AAAA" : "A", address, false});
   }
 }
@@ -568,7 +568,7 @@ void DiagnoseLink(const StreamSettings& stream, const std::vector<LinkProbe>& pr
   std::map<std::string, std::set<std::string>> by_problem;
   for (const LinkProbe& one : probes) {
     std::string problem(Message(one.status));
-    if (one.status.ok() && one.body.find(kInvalidLinkTitle) == std::string::npos) {
+    if (one.status.ok() && !one.body.contains(kInvalidLinkTitle)) {
       problem = format("HTTP status {} without the {} page; the URL must lead to the HTTP API",
                        one.code, check);
     }

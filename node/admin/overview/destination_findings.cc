@@ -281,7 +281,7 @@ const std::string& CauseOf(const Judged& one) {
   if (facts.waiting == 0) return facts.bounce.empty() ? facts.deferral.text : facts.bounce;
   // While mail flows, a deferral concerns only a few of the recipients.
   const bool flows = one.verdict.trouble != Trouble::kStuck || facts.deferral.text.empty();
-  const bool names_deferral = facts.limit.find(facts.deferral.text) != std::string::npos;
+  const bool names_deferral = facts.limit.contains(facts.deferral.text);
   if (!facts.limit.empty() && (flows || names_deferral) && !facts.login_refused) return facts.limit;
   return facts.login_refused || facts.deferral.text.empty() ? facts.held_up : facts.deferral.text;
 }
@@ -397,8 +397,7 @@ bool IsQuoted(std::string_view reply, const admin::OverviewResponse& response) {
     begin = reply.find_first_not_of(">: ", reply.find('>', begin));
   const std::string_view words = begin == reply.npos ? reply : reply.substr(begin, kComparedBytes);
   return std::ranges::any_of(response.concerns(), [words](const admin::Concern& one) {
-    return one.kind() != TraitsOf(Problem::kMailRefused).name &&
-           one.text().find(words) != std::string::npos;
+    return one.kind() != TraitsOf(Problem::kMailRefused).name && one.text().contains(words);
   });
 }
 

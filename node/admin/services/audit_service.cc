@@ -77,9 +77,7 @@ bool IsAboutObject(const admin::AuditLine& line, const std::vector<std::string>&
   constexpr std::string_view kAfter = " /,:\"";
   for (const std::string& name : names) {
     for (size_t at = 0; (at = text.find(name, at + 1)) != std::string::npos;) {
-      if (kBefore.find(text[at - 1]) != std::string_view::npos &&
-          kAfter.find(text[at + name.size()]) != std::string_view::npos)
-        return true;
+      if (kBefore.contains(text[at - 1]) && kAfter.contains(text[at + name.size()])) return true;
     }
   }
   return false;

@@ -330,7 +330,7 @@ absl::Status ExplainService::Recipient(const AdminCall& call, const admin::Expla
   ExplainQuestion question;
   HOLDFAST_ASSIGN_OR_RETURN(question.destination, ReadDestination(request.recipient()));
   HOLDFAST_ASSIGN_OR_RETURN(question.sender, ReadSender(request.sender()));
-  if (request.recipient().find('@') != std::string::npos) {
+  if (request.recipient().contains('@')) {
     const auto read = smtp::ReadAddress(request.recipient());
     question.recipient = read.ok() ? read->path.mailbox() : request.recipient();
   }

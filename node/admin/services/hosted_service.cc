@@ -314,8 +314,7 @@ class HostedService final : public AdminMethods<admin::Hosted> {
     const absl::Status read = reader.ForEachRow(table, domain, [&](const TableRow& row) {
       if (left == 0) return absl::OutOfRangeError("enough entries");
       if (!wanted.empty() &&
-          smtp::ToLowerAscii(ListLine(domain, row.key, row.value)).find(wanted) ==
-              std::string::npos)
+          !smtp::ToLowerAscii(ListLine(domain, row.key, row.value)).contains(wanted))
         return absl::OkStatus();
       --left;
       if (aliases) {

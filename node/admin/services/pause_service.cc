@@ -204,7 +204,7 @@ class PauseService final : public AdminMethods<admin::Pauses> {
     }
     if (mail.place != policy_.Current()->DestinationOf(
                           mail.place, std::string(DomainOfDestination(mail.place))) &&
-        mail.place.find('@') != std::string::npos) {
+        mail.place.contains('@')) {
       return InvalidInput(
           "destination",
           "invalid destination `{}`: expected a domain, or an address that has a route",

@@ -93,7 +93,7 @@ std::vector<lists::ListAddress> DirectoryContent::AddressesOf(const DirectorySea
     for (const std::string& written : ValuesOf(entry, attribute)) {
       const std::string_view value = Trimmed(written);
       if (value.empty() || lists::IsOtherAddressType(WithoutOptions(attribute), value)) continue;
-      if (search.domains.empty() || value.find('@') != std::string_view::npos) {
+      if (search.domains.empty() || value.contains('@')) {
         add(value, "");
         continue;
       }
@@ -116,8 +116,7 @@ void DirectoryContent::AddAlias(const DirectorySearch& search, const LdapEntry& 
       const std::string_view value = Trimmed(written);
       const std::optional<lists::ListAddress> target = lists::ReadListAddress(value, alias.domain);
       // A value without "@" that has "=" is the DN of a group's member.
-      const bool is_dn =
-          value.find('@') == std::string::npos && value.find('=') != std::string::npos;
+      const bool is_dn = !value.contains('@') && value.contains('=');
       if (!target || target->local_part.empty() || IsUnusableAddress(*target) || is_dn ||
           !smtp::IsAscii(target->local_part) || target->local_part.starts_with('|') ||
           target->local_part.starts_with('/')) {

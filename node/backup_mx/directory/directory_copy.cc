@@ -46,7 +46,7 @@ bool IsPartitionOfActiveDirectory(std::string_view url) {
   return std::ranges::any_of(
       std::initializer_list<const char*>{"/DC=DomainDnsZones,", "/DC=ForestDnsZones,",
                                          "/CN=Configuration,"},
-      [url](const char* name) { return url.find(name) != std::string_view::npos; });
+      [url](const char* name) { return url.contains(name); });
 }
 
 // These are the standard ports of LDAP and of a global catalog over TLS.

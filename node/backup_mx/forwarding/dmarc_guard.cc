@@ -27,7 +27,7 @@ std::string ReasonNotToForward(const ForwardedIdentity& mail) {
     const std::optional<std::string> organization = OrganizationOf(from);
     // A receiver may find an address in a text that is not well-formed.
     const bool is_plain = organization && std::ranges::count(from, '@') == 1;
-    return is_plain ? organization == own : smtp::ToLowerAscii(from).find(own) != std::string::npos;
+    return is_plain ? organization == own : smtp::ToLowerAscii(from).contains(own);
   };
   if (std::ranges::none_of(mail.from, is_aligned) ||
       (mail.sender_spf == "pass" && OrganizationOf(mail.sender) == own))

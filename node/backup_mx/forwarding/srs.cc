@@ -26,7 +26,7 @@ char SrsLevelOf(std::string_view local_part) {
   const bool matches = local_part.size() > kSrsTagBytes &&
                        smtp::EqualsIgnoreCase(local_part.substr(0, 3), "SRS") &&
                        (local_part[3] == '0' || local_part[3] == '1') &&
-                       std::string_view("=+-").find(local_part[kSrsTagBytes]) != std::string::npos;
+                       std::string_view("=+-").contains(local_part[kSrsTagBytes]);
   return matches ? local_part[3] : '\0';
 }
 

@@ -151,7 +151,7 @@ bool IsSignedReturnPath(const smtp::Path& address, const PolicySnapshot& policy,
     return key.find_first_of("=+-") == 4 && separators >= 3;
   }
   // Microsoft 365: bob+SRS=HASH=TT=far.example=joe.
-  if (key.find("+srs=") != std::string::npos) return separators >= 4;
+  if (key.contains("+srs=")) return separators >= 4;
   if (!key.starts_with("prvs=") && !key.starts_with("msprvs1=") && !key.starts_with("btv1=="))
     return false;
   smtp::Path untagged = address;

@@ -37,7 +37,7 @@ bool IsOverQuota(const HostedDomain& domain, const QueuedMail& waiting) {
 // A refused connection or an SMTP reply has come through the network.
 bool IsSilent(const PrimaryState& state) {
   return state.phase == PrimaryPhase::kFailing && smtp::RecordedReply(state.last_error).code == 0 &&
-         state.last_error.find("Connection refused") == std::string::npos;
+         !state.last_error.contains("Connection refused");
 }
 
 }  // namespace

@@ -117,7 +117,7 @@ std::string ReplaceUnsubscribeTags(const TaggedTexts& texts, std::string_view li
 }
 
 absl::Status NamingUnsubscribeTag(const absl::Status& status, std::string_view tag) {
-  if (tag.empty() || Message(status).find("no unsubscribe URL") == std::string_view::npos) {
+  if (tag.empty() || !Message(status).contains("no unsubscribe URL")) {
     return status;
   }
   absl::Status named(status.code(), format("{} (for the tag {})", Message(status), tag));
@@ -137,7 +137,7 @@ std::set<std::string> ReplaceAccountTags(const TaggedTexts& texts, bool has_vari
           part->find("{{#each ") != part->npos || part->find("{{#with ") != part->npos;
       const std::string variable = format("{{{{{}{}}}}}", has_scopes ? "@root." : "", name);
       // In "{{[Weblink]}}" the brackets belong to Handlebars.
-      const bool is_path = part->find(tag + "}}") != std::string::npos;
+      const bool is_path = part->contains(tag + "}}");
       const bool is_replaced = !is_path && !texts.kept.contains(tag) &&
                                ReplaceTag(*part, tag, has_variables ? variable : "");
       if (is_replaced || (has_variables && part->find(format("{{{{{}}}}}", name)) != part->npos))

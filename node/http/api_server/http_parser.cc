@@ -28,7 +28,7 @@ ApiProblem HttpHeaderTooLarge() {
 bool IsHostAndPort(std::string_view text) {
   return !text.empty() && text.size() <= 261 && std::all_of(text.begin(), text.end(), [](char c) {
     return absl::ascii_isalnum(static_cast<unsigned char>(c)) ||
-           std::string_view(".-_:[]").find(c) != std::string_view::npos;
+           std::string_view(".-_:[]").contains(c);
   });
 }
 

@@ -54,7 +54,7 @@ smtp::NamedAddress ReadNamedAddress(const JsonField& field) {
 void AddNamedAddress(const JsonField& field, std::vector<smtp::NamedAddress>& addresses) {
   const smtp::NamedAddress whole = ReadNamedAddress(field);
   std::vector<smtp::NamedAddress> listed;
-  if (field.Is(JsonValue::Kind::kString) && whole.name.find('@') != std::string::npos) {
+  if (field.Is(JsonValue::Kind::kString) && whole.name.contains('@')) {
     for (const std::string_view entry : smtp::SplitAfterAddresses(field.value()->text)) {
       absl::StatusOr<smtp::NamedAddress> one = smtp::ParseNamedAddress(entry);
       if (!one.ok()) return addresses.push_back(whole);

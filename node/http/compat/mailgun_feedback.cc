@@ -107,7 +107,7 @@ std::optional<ApiProblem> ReadEventQuery(const ApiFields& parameters, EventQuery
            "expired",  "suppressed", "complained", "unsubscribed"};
   for (const ApiField& filter : filters) {
     for (const char* type : {"opened", "clicked"}) {
-      const bool is_named = smtp::ToLowerAscii(filter.value).find(type) != std::string::npos;
+      const bool is_named = smtp::ToLowerAscii(filter.value).contains(type);
       if (filter.name == "event" && is_named) types.emplace_back(type);
     }
   }

@@ -178,7 +178,7 @@ class MailgunFormReader {
     if (!parsed.ok()) {
       // Clients do not always quote a name with a comma.
       const absl::StatusOr<smtp::NamedAddress> one = smtp::ParseNamedAddress(text);
-      if (!one.ok() || one->name.find('@') != std::string::npos) {
+      if (!one.ok() || one->name.contains('@')) {
         return Annotate(parsed.status(), name);
       }
       parsed = std::vector{*one};
@@ -296,7 +296,7 @@ class MailgunFormReader {
   void AddReplyTo(std::string_view value) {
     if (std::vector<smtp::NamedAddress> list; AddAddresses("h:Reply-To", value, list).ok()) {
       mail_.AddHeader("Reply-To", smtp::NamedAddressesText(list));
-    } else if (value.find(kRecipientVariablePrefix) != std::string_view::npos &&
+    } else if (value.contains(kRecipientVariablePrefix) &&
                value.size() <= kMailgunAddressBytesMax) {
       // It becomes an address only with a recipient's values.
       all_.headers = {{"Reply-To", std::string(value)}};

@@ -87,7 +87,7 @@ std::string LinkedFooter(std::string_view footer, bool html) {
         html ? format("<a href=\"{}\">{}</a>", kFooterLink, label.empty() ? kFooterLink : label)
              : format("{}{}{}", label, label.empty() ? "" : " ", kFooterLink);
     footer.remove_prefix(std::min(close + 2, footer.size()));
-  } while (footer.find("<%") != std::string_view::npos);
+  } while (footer.contains("<%"));
   return linked.append(footer);
 }
 
@@ -149,9 +149,7 @@ void ApplyOwnHeaders(const Personalization& version, smtp::Draft& draft) {
 }
 
 bool UsesPlaceholder(const smtp::Draft& draft, std::string_view placeholder) {
-  const auto is_in = [placeholder](std::string_view text) {
-    return text.find(placeholder) != std::string_view::npos;
-  };
+  const auto is_in = [placeholder](std::string_view text) { return text.contains(placeholder); };
   return is_in(draft.text) || is_in(draft.html) ||
          std::any_of(draft.headers.begin(), draft.headers.end(),
                      [&is_in](const smtp::DraftField& field) { return is_in(field.value); });
@@ -172,7 +170,7 @@ std::string TranslateUnsubscribeTags(ProviderMail& mail) {
   const TaggedTexts bodies = BodiesOf(mail);
   std::string tag = ReplaceUnsubscribeTags(bodies, kFooterLink);
   for (smtp::DraftField& field : mail.draft.headers) {
-    if (field.value.find('%') == std::string::npos) continue;
+    if (!field.value.contains('%')) continue;
     std::string none;
     std::string own = ReplaceUnsubscribeTags({field.value, none, bodies.kept}, kFooterLink);
     if (tag.empty()) tag = std::move(own);

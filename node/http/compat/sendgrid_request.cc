@@ -163,7 +163,7 @@ void ReadSendGridContent(const JsonField& root, smtp::Draft* draft) {
       item["content"].Fail("must be base64");
     }
     attachment.content_type = item["type"].Line(kSendGridLabelBytesMax);
-    if (attachment.content_type.find('/') == std::string::npos) attachment.content_type.clear();
+    if (!attachment.content_type.contains('/')) attachment.content_type.clear();
     attachment.filename = item["filename"].Line(kSendGridLabelBytesMax);
     if (item["disposition"].Line(kSendGridLabelBytesMax) != "inline") continue;
     // The Node.js client sends the spelling of its TypeScript type.

@@ -31,8 +31,8 @@ std::string AnsweredId(const admin::MailEvent& event, std::string_view message_i
 std::string_view MailgunReason(const admin::MailEvent& event) {
   if (event.type() == "expired") return "old";
   if (event.type() == "suppressed") {
-    if (event.text().find("unsubscribe") != std::string::npos) return "suppress-unsubscribe";
-    if (event.text().find("complain") != std::string::npos) return "suppress-complaint";
+    if (event.text().contains("unsubscribe")) return "suppress-unsubscribe";
+    if (event.text().contains("complain")) return "suppress-complaint";
     return "suppress-bounce";
   }
   if (event.bounce_class() == "unknown_user") return "bounce";

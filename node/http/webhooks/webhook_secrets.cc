@@ -31,7 +31,7 @@ std::string TakeUrlCredentials(std::string& url) {
   if (at == std::string::npos || at < begin) return "";
   std::string credentials = url.substr(begin, at - begin);
   url.erase(begin, at + 1 - begin);
-  if (!credentials.empty() && credentials.find(':') == std::string::npos) credentials += ':';
+  if (!credentials.empty() && !credentials.contains(':')) credentials += ':';
   return PercentDecoded(credentials);
 }
 

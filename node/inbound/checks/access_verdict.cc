@@ -23,9 +23,7 @@ bool IsHostName(std::string_view name) {
          name.find_first_not_of("0123456789.") != std::string_view::npos;
 }
 
-bool IsQualifiedName(std::string_view name) {
-  return IsHostName(name) && name.find('.') != std::string_view::npos;
-}
+bool IsQualifiedName(std::string_view name) { return IsHostName(name) && name.contains('.'); }
 
 // Why a check matches, with the subject and detail of the enhanced status code.
 struct AccessCause {

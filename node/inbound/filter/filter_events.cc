@@ -48,7 +48,7 @@ smtp::MilterMacros MacrosAtMail(const smtp::CheckQuestion& mail, const std::stri
   if (client.tls.active) {
     macros["tls_version"] = client.tls.version;
     macros["cipher"] = client.tls.cipher;
-    macros["cipher_bits"] = client.tls.cipher.find("128") == std::string::npos ? "256" : "128";
+    macros["cipher_bits"] = !client.tls.cipher.contains("128") ? "256" : "128";
   }
   if (!client.auth_user.empty()) {
     macros["auth_authen"] = client.auth_user;

@@ -199,7 +199,7 @@ bool LeadsToProvider(const RouteSettings& route, MailProvider provider) {
   const std::string host = smtp::ToLowerAscii(route.host);
   if (route.keep_provider_fields) return true;
   // Amazon's customers have hosts in the same domains.
-  if (provider == MailProvider::kSes && host.find("email-smtp") == std::string::npos) return false;
+  if (provider == MailProvider::kSes && !host.contains("email-smtp")) return false;
   return std::ranges::any_of(kProviderTraits, [&](const ProviderTraits& traits) {
     return traits.provider == provider && host.ends_with(traits.hosts);
   });

@@ -39,7 +39,7 @@ absl::Status ReadStreamField(const smtp::HeaderField& field, const char* name, s
 }  // namespace
 
 bool StartsWithField(std::string_view text) {
-  return text.substr(0, text.find('\n')).find(':') != std::string_view::npos;
+  return text.substr(0, text.find('\n')).contains(':');
 }
 
 absl::StatusOr<StreamFields> TakeStreamFields(std::string_view content) {

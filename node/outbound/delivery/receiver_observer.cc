@@ -48,7 +48,7 @@ queue::Deferral::Words WordsOf(const smtp::RecipientOutcome& one, bool has_mailb
 queue::Deferral::Limit LimitNamedIn(const std::string& reply) {
   using Limit = queue::Deferral::Limit;
   const std::string text = absl::AsciiStrToLower(reply);
-  const auto has = [&text](const char* word) { return text.find(word) != std::string::npos; };
+  const auto has = [&text](const char* word) { return text.contains(word); };
   if (has("connections") || has("concurrent")) return Limit::kConnections;
   // These may also be about the messages of one session.
   return has("connection") || has("session") || has("too many") ? Limit::kUnclear : Limit::kRate;

@@ -53,7 +53,7 @@ void AttributeQuotedSender(const std::string& sender, const std::string& recipie
     return;
   const std::string text = smtp::ToLowerAscii(answer->ToString());
   const auto quotes = [&text](const std::string& address) {
-    return text.find(smtp::ToLowerAscii(address)) != std::string::npos;
+    return text.contains(smtp::ToLowerAscii(address));
   };
   if (quotes(sender) && !quotes(recipient))
     answer->meaning = {.cause = smtp::ReplyCause::kSender, .scope = smtp::ReplyScope::kSender};

@@ -84,7 +84,7 @@ void StsEnforcement::OnSession(const smtp::RemoteFacts& remote) const {
 
 void StsEnforcement::OnNoSession(const smtp::SessionFailure& failure) const {
   if (!is_enforced() || failure.answer.from_remote || failure.answer.lines.empty()) return;
-  if (failure.answer.lines.front().find("MTA-STS)") == std::string::npos) return;
+  if (!failure.answer.lines.front().contains("MTA-STS)")) return;
   (void)fetcher_->NoteMismatch(destination_, /*enforced=*/true);  // The deferral has the reason.
 }
 

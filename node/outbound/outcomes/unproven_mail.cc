@@ -115,8 +115,8 @@ std::optional<absl::Time> UnprovenMail::RefusedSince(const AttemptTask& task,
     return std::nullopt;  // Its route has changed.
   const RouteSettings& route = task.policy->RouteFor(task.destination, task.mailer.sender);
   const std::string& remote = unit.last_remote();
-  if (route.kind == NextHopKind::kHost && (remote.find(route.host) == std::string::npos ||
-                                           !remote.ends_with(format(":{}", route.port))))
+  if (route.kind == NextHopKind::kHost &&
+      (!remote.contains(route.host) || !remote.ends_with(format(":{}", route.port))))
     return std::nullopt;
   for (const queue::rows::RecipientRow& row : unit.recipients()) {
     if (row.rule() != RuleName(OutcomeRule::kUnprovenPath) || row.final_after_us() == 0) continue;

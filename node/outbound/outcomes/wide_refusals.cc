@@ -138,7 +138,7 @@ struct WideRefusals::Case {
   // A domain's backup MX does not speak for its preferred host.
   bool IsFromPreferredHost() const {
     const std::string host = path.hop.substr(0, path.hop.find(':'));
-    return configured || report.host.remote.find(host) != std::string::npos;
+    return configured || report.host.remote.contains(host);
   }
 };
 

@@ -8,7 +8,7 @@ std::string SharedName(const smtp::IpAddress& ip, NodeId node) {
   return format("{}@{}", ip.ToString(), node.value());
 }
 
-bool IsSharedName(std::string_view name) { return name.find('@') != std::string_view::npos; }
+bool IsSharedName(std::string_view name) { return name.contains('@'); }
 
 std::string_view WithoutNode(std::string_view name) { return name.substr(0, name.find('@')); }
 

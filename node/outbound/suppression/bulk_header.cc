@@ -40,7 +40,7 @@ bool IsAnyFieldSigned(const HeaderFields& header, FieldNames names) {
     const size_t begin = tag + 3;
     const std::string listed = format(":{}:", tags.substr(begin, tags.find(';', begin) - begin));
     for (const std::string_view name : names) {
-      if (listed.find(format(":{}:", name)) != std::string::npos) return true;
+      if (listed.contains(format(":{}:", name))) return true;
     }
   }
   return false;

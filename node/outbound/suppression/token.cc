@@ -129,7 +129,7 @@ std::string EncodeToken(const Token& token, TokenPurpose purpose, const TokenKey
   // No valid address has a line feed, which DecodeToken() takes for the end of the address.
   const bool with_address = purpose != TokenPurpose::kReturnPath &&
                             token.address.size() <= kTokenAddressBytesMax &&
-                            token.address.find('\n') == std::string::npos;
+                            !token.address.contains('\n');
   std::string address = with_address ? token.address : "";
   if (purpose == TokenPurpose::kUnsubscribe && !token.sender.empty() &&
       address.size() + token.sender.size() < kTokenAddressBytesMax) {

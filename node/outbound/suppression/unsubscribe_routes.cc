@@ -77,7 +77,7 @@ ApiResponse ShowUnsubscribeButton(Suppressions& suppressions, const PolicyHolder
 std::optional<ApiProblem> CheckOneClickBody(const ApiRequest& request) {
   // The example in RFC 8058 8.3 is not a valid form: its delimiters lack the two leading hyphens.
   constexpr std::string_view kPart = "name=\"List-Unsubscribe\"\r\n\r\nOne-Click";
-  if (request.body.find(kPart) != std::string::npos) return std::nullopt;
+  if (request.body.contains(kPart)) return std::nullopt;
   ApiFields form;
   if (auto problem = ParseFormBody(request, &form)) return problem;
   const ApiField* const field = FindField(form, "List-Unsubscribe");

@@ -17,7 +17,7 @@ bool MayHaveMailboxes(const PolicySnapshot& policy, const std::string& domain) {
   return settings.relay_domains.contains(domain) || settings.routes.contains(domain) ||
          policy.hosted_domains()->Find(domain) != nullptr ||
          MailboxPath(settings.postmaster_address).domain_key == domain ||
-         (domain.find('.') != std::string::npos && smtp::OrganisationalDomain(domain) == domain);
+         (domain.contains('.') && smtp::OrganisationalDomain(domain) == domain);
 }
 
 }  // namespace

@@ -42,7 +42,7 @@ absl::Status AddressWatch::Admit(const raft::PeerProcess& process) {
 }
 
 bool AddressWatch::SaysDuplicate(const absl::Status& refusal) {
-  return Message(refusal).find(kDuplicateWords) != std::string_view::npos;
+  return Message(refusal).contains(kDuplicateWords);
 }
 
 void AddressWatch::StartRound(raft::GrpcTransport& transport, NodeId peer,

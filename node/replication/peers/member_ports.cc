@@ -25,7 +25,7 @@ std::string AnnouncedConsoleUrl(const NodeSettings& settings) {
     if (settings.hostname.starts_with('[')) return "";
     host = settings.hostname;
   }
-  if (host.find(':') != std::string::npos) host = format("[{}]", host);
+  if (host.contains(':')) host = format("[{}]", host);
   return format("{}://{}:{}/", tls ? "https" : "http", host, address->port);
 }
 

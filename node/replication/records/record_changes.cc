@@ -130,7 +130,7 @@ std::string FieldValuesText(std::vector<std::string> values,
     if (same > 0) values.push_back(format("({} unchanged)", same));
   }
   for (std::string& value : values) {
-    if (value.find("://") != std::string::npos) value = WithoutUrlTokens(value);
+    if (value.contains("://")) value = WithoutUrlTokens(value);
   }
   return format("{}", fmt::join(values, ", "));
 }

@@ -60,8 +60,7 @@ absl::Status CheckSize(std::string_view what, size_t bytes, size_t bytes_max) {
 absl::Status CheckList(const TableListChange& list, bool staged) {
   HOLDFAST_RETURN_IF_ERROR(CheckSize("table name", list.table().size(), kTableNameBytesMax));
   HOLDFAST_RETURN_IF_ERROR(CheckSize("list name", list.list().size(), kTableListNameBytesMax));
-  if (list.table().empty() || list.table().find('\0') != std::string::npos ||
-      list.list().find('\0') != std::string::npos) {
+  if (list.table().empty() || list.table().contains('\0') || list.list().contains('\0')) {
     return absl::InvalidArgumentError("a table name is empty, or a name contains NUL");
   }
   if (list.drop() && (staged || list.clear() || !list.rows().empty())) {

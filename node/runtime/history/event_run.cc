@@ -67,7 +67,7 @@ absl::Status VisitEvents(std::string_view run, uint64_t first, uint64_t last,
     uint64_t index = 0;
     if (!TakeEvent(&run, &bytes, &index)) return Unreadable();
     if (index > last) break;
-    if (index < first || bytes.find(needle) == std::string_view::npos) continue;
+    if (index < first || !bytes.contains(needle)) continue;
     history::LoggedEvent event;
     if (!event.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return Unreadable();
     MaskLoginUser(&event);

@@ -77,8 +77,7 @@ SearchCriteria::Fragment SearchCriteria::Fragment::Of(std::string_view text) {
 }
 
 bool SearchCriteria::Fragment::IsIn(std::string_view folded_text) const {
-  return folded_text.find(folded) != std::string_view::npos ||
-         (!ascii.empty() && folded_text.find(ascii) != std::string_view::npos);
+  return folded_text.contains(folded) || (!ascii.empty() && folded_text.contains(ascii));
 }
 
 std::optional<SearchCriteria::Address> SearchCriteria::ReadAddress(
@@ -88,7 +87,7 @@ std::optional<SearchCriteria::Address> SearchCriteria::ReadAddress(
   Address address{ReadTerm(TermKind::kFrom, text).value_or(Term()).text, Fragment::Of(text)};
   // Addresses are not indexed without an extension that begins with a dot.
   const size_t at = address.exact.rfind('@');
-  const bool by_domain = at != std::string::npos && delimiters_.find('.') != std::string::npos;
+  const bool by_domain = at != std::string::npos && delimiters_.contains('.');
   for (const TermKind kind : kinds) {
     address.terms.push_back({kind, kind == TermKind::kMessageId
                                        ? address.part.folded
@@ -183,7 +182,7 @@ SearchCriteria::TextFilter SearchCriteria::Filter() const {
   filter.has_terms = IndexTerms().front().front().kind != TermKind::kAny;
   const auto add = [&filter](size_t bit, const Fragment& fragment) {
     // With a line end, it may span two events.
-    if (fragment.folded.empty() || fragment.folded.find('\n') != std::string::npos) return;
+    if (fragment.folded.empty() || fragment.folded.contains('\n')) return;
     filter.fragments |= 1U << bit;
     for (const std::string& text : {fragment.folded, fragment.ascii}) {
       filter.texts.push_back(text);

@@ -109,7 +109,7 @@ absl::Status TakeQueryKey(QueryWord& word) {
   return UnknownSearchName("search key", name, names);
 }
 
-bool HasAtSign(const QueryWord& word) { return word.text.find('@') != std::string::npos; }
+bool HasAtSign(const QueryWord& word) { return word.text.contains('@'); }
 
 // In "Jane Doe <jane@big.example>", also after to: or from:, only the address counts.
 void DropDisplayName(std::vector<QueryWord>& before, QueryWord& address) {

@@ -28,7 +28,7 @@ constexpr std::string_view kNullSender = "<>";
 
 bool EndsWord(char c) {
   if (absl::ascii_isalnum(c)) return false;
-  return IsBlankOrLineEnd(c) || std::string_view(",;()[]<>\"'/").find(c) != std::string_view::npos;
+  return IsBlankOrLineEnd(c) || std::string_view(",;()[]<>\"'/").contains(c);
 }
 
 std::string ClientText(std::string_view text) {
@@ -107,7 +107,7 @@ std::string AddressText(std::string_view text) {
     text = Trimmed(text.substr(open + 1, text.size() - open - 2));
   }
   const bool is_plain = std::all_of(text.begin(), text.end(), [](char c) {
-    return absl::ascii_isalnum(c) || std::string_view("@.-_+=").find(c) != std::string_view::npos;
+    return absl::ascii_isalnum(c) || std::string_view("@.-_+=").contains(c);
   });
   if (!is_plain) {
     if (const std::optional<std::string> key = SenderKey(text)) return *key;
@@ -122,7 +122,7 @@ std::string_view WithoutPastedMarks(std::string_view text) {
   for (size_t before = 0; std::exchange(before, text.size()) != text.size();) {
     text = Trimmed(text);
     if (text.size() <= 2) break;
-    if (std::string_view(",;:").find(text.back()) != std::string_view::npos) text.remove_suffix(1);
+    if (std::string_view(",;:").contains(text.back())) text.remove_suffix(1);
     for (const std::string_view marks : {"<>", "()", "[]", "''"}) {
       if (text.size() > 2 && text.front() == marks[0] && text.back() == marks[1])
         text = text.substr(1, text.size() - 2);
@@ -176,12 +176,12 @@ absl::StatusOr<Term> ReadTerm(TermKind kind, std::string_view text) {
   };
   const bool is_address = kind == TermKind::kTo || kind == TermKind::kFrom;
   const bool is_null_sender = kind == TermKind::kFrom && term.text == kNullSender;
-  const bool has_domain = term.text.find('@') != std::string::npos && !term.text.ends_with('@');
+  const bool has_domain = term.text.contains('@') && !term.text.ends_with('@');
   if (is_address && !is_null_sender && !has_domain) {
     return refuse("address", "jane@big.example or @big.example");
   }
   if (term.text.empty()) return refuse("search term", "at least one character");
-  if (kind == TermKind::kClient && term.text.find('/') != std::string::npos) {
+  if (kind == TermKind::kClient && term.text.contains('/')) {
     if (!Network::Parse(term.text)) return refuse("network", "10.1.2.0/24 or 2001:db8::/32");
     term.kind = TermKind::kClientNetwork;
   }
@@ -206,7 +206,7 @@ std::vector<std::string> RemoteIds(std::string_view answer) {
     while (!word.empty() && (word.back() == '.' || word.back() == ':')) word.remove_suffix(1);
     const bool has_digit =
         std::any_of(word.begin(), word.end(), [](char c) { return c >= '0' && c <= '9'; });
-    const bool is_word = word.find('@') == std::string_view::npos;
+    const bool is_word = !word.contains('@');
     if (word.size() < kRemoteIdBytesMin || !has_digit || !is_word) continue;
     std::string id = smtp::ToLowerAscii(word);
     if (std::find(ids.begin(), ids.end(), id) == ids.end()) ids.push_back(std::move(id));

@@ -33,7 +33,7 @@ AcmeCertificate ParseCertificate(const RecordRow& row) {
 std::optional<std::string> BetterCertificate(const RecordSnapshot& records, const std::string& name,
                                              const CertifiedKey& issued, absl::Time now) {
   if (IsPubliclyTrusted(issued.chain_pem, now)) return std::nullopt;
-  const bool is_staging = AcmeAccountOf(records).directory().find("staging") != std::string::npos;
+  const bool is_staging = AcmeAccountOf(records).directory().contains("staging");
   for (const RecordRow& row : records.All(kCertificateKind)) {
     const StoredCertificate stored = StoredCertificateOf(row);
     if (!stored.facts.Covers(name) || !stored.facts.ValidAt(now)) continue;

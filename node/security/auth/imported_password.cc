@@ -83,8 +83,8 @@ absl::Status CheckImportedPassword(const std::string& password, const record::Us
   if (!is_crypt && hash.digest == nullptr) return absl::DataLossError("the hash is damaged");
   HOLDFAST_ASSIGN_OR_RETURN(const std::string computed,
                             is_crypt ? CryptOf(password, hash.value) : DigestOf(password, hash));
-  const bool fits = SameBytes(computed, hash.value) && !password.empty() &&
-                    password.find('\0') == std::string::npos;
+  const bool fits =
+      SameBytes(computed, hash.value) && !password.empty() && !password.contains('\0');
   return fits ? absl::OkStatus() : absl::UnauthenticatedError("wrong password");
 }
 

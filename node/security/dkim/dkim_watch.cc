@@ -331,7 +331,7 @@ bool DkimWatch::IsPublished(const std::string& domain, const std::string& select
                                         boost::asio::use_future);
     if (arrives(cached)) answers.push_back(cached.get());
   }
-  const auto has_key = [](const std::string& text) { return text.find("p=") != std::string::npos; };
+  const auto has_key = [](const std::string& text) { return text.contains("p="); };
   return std::ranges::any_of(
       answers, [&](const auto& one) { return std::ranges::any_of(one.records, has_key); });
 }

@@ -54,7 +54,7 @@ TreeWalk WalkTree(const std::string& domain, smtp::DnsNotes& dns) {
   const std::string registered = smtp::OrganisationalDomain(domain);
   TreeWalk walk{domain, DmarcAt(domain, dns)};
   if (!walk.policy.known || (walk.policy.valid && walk.policy.valid->public_suffix)) return walk;
-  for (std::string at = domain; at.find('.') != std::string::npos;) {
+  for (std::string at = domain; at.contains('.');) {
     const std::string below = at;
     at.erase(0, at.find('.') + 1);
     if (std::ranges::count(at, '.') >= kWalkLabelsMax) continue;

@@ -542,7 +542,7 @@ Finding EhloOf(const std::string& name, const std::vector<smtp::IpAddress>& addr
 
 bool IsQualifiedName(const std::string& name) {
   const std::optional<std::string> key = smtp::DomainKey(name);
-  return key && !key->starts_with('[') && name.find('.') != std::string::npos;
+  return key && !key->starts_with('[') && name.contains('.');
 }
 
 HostAddresses LookUpHost(const std::string& name, smtp::DnsNotes& dns) {

@@ -189,7 +189,7 @@ class LdapClient::Impl {
     char* detail = nullptr;
     ldap_get_option(ldap_, LDAP_OPT_DIAGNOSTIC_MESSAGE, &detail);
     // Of all causes, libldap with GnuTLS names only this one.
-    if (TakeLdapText(detail).find("hostname does not match") != std::string::npos) {
+    if (TakeLdapText(detail).contains("hostname does not match")) {
       return MakeStatus(absl::StatusCode::kUnavailable,
                         "the TLS handshake failed: the server has no certificate for {}; use its "
                         "name in the URL",
@@ -349,7 +349,7 @@ absl::Status LdapClient::Connect(const DirectoryServer& server, const std::strin
 absl::Status LdapClient::Open(const DirectoryServer& server, const std::string& authority_file,
                               const std::string& dn, const std::string& password) {
   // To a server that reads it as a C string, a password that begins with NUL is empty too.
-  if (!dn.empty() && (password.empty() || password.find('\0') != std::string::npos))
+  if (!dn.empty() && (password.empty() || password.contains('\0')))
     return absl::UnauthenticatedError("the password is empty, or contains NUL");
   HOLDFAST_RETURN_IF_ERROR(impl_->Connect(server, authority_file));
   return impl_->Bind(dn, dn.empty() ? "" : password);
@@ -363,8 +363,7 @@ const std::vector<std::string>& LdapClient::references() const { return impl_->r
 
 absl::Status CheckLdapPassword(const DirectorySettings& directory, const std::string& dn,
                                const std::string& password) {
-  if (dn.empty() || dn.find('\0') != std::string::npos)
-    return absl::UnauthenticatedError("the user has no entry");
+  if (dn.empty() || dn.contains('\0')) return absl::UnauthenticatedError("the user has no entry");
   absl::Status status = absl::UnavailableError("the directory has no servers");
   const size_t count = directory.servers.size();
   const size_t first = *directory.login_server;

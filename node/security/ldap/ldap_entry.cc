@@ -13,7 +13,7 @@ std::optional<LdapAttribute> ParseLdapAttribute(std::string_view description) {
   if (option == std::string::npos) return attribute;
   std::string_view last = std::string_view(lower).substr(option + 1);
   last = last.substr(0, last.find(';'));
-  if (last.find('-') == std::string_view::npos) return std::nullopt;
+  if (!last.contains('-')) return std::nullopt;
   last.remove_prefix(last.find('-') + 1);
   if (last == "*") return attribute;
   uint32_t index = 0;

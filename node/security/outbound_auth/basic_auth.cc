@@ -36,9 +36,7 @@ std::optional<HttpsRequest> WithBasicAuth(HttpsRequest request) {
 
 bool RejectsClient(const HttpsAnswer& answer) {
   constexpr int kUnauthorized = 401;
-  const auto has = [&answer](std::string_view error) {
-    return answer.body.find(error) != std::string::npos;
-  };
+  const auto has = [&answer](std::string_view error) { return answer.body.contains(error); };
   return answer.code == kUnauthorized || has("\"invalid_client\"") || has("\"invalid_request\"");
 }
 

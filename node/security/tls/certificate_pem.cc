@@ -163,7 +163,7 @@ absl::Status PemContent::Add(const PemFile& file) {
 }
 
 absl::Status PemContent::AddBlock(std::string_view label, std::string_view body) {
-  if (label == "ENCRYPTED PRIVATE KEY" || body.find(",ENCRYPTED") != std::string_view::npos) {
+  if (label == "ENCRYPTED PRIVATE KEY" || body.contains(",ENCRYPTED")) {
     return absl::InvalidArgumentError(
         "the private key is encrypted; remove the passphrase with `openssl pkey -in FILE`");
   }
@@ -249,7 +249,7 @@ absl::StatusOr<CertifiedKey> ReadCertificatePem(const std::vector<PemFile>& file
   const std::string& name = read.facts.names.front();
   if (X509_check_ca(chain.front()) != 0 &&
       X509_get_ext_by_NID(chain.front(), NID_subject_alt_name, -1) < 0 &&
-      (name.find('.') == std::string::npos || name.find(' ') != std::string::npos)) {
+      (!name.contains('.') || name.contains(' '))) {
     return unusable("it is a CA certificate without host names; give the server's own files");
   }
   if ((X509_get_extended_key_usage(chain.front()) & XKU_SSL_SERVER) == 0) {

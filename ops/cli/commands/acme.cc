@@ -42,7 +42,7 @@ std::string AcmeNamesIn(admin::AcmeName::State state, const admin::AcmeStatusRes
       if (given.ends_with('.')) given.remove_suffix(1);
       // Only the node converts to A-labels, so such a name stands for all that have one.
       if (!std::all_of(given.begin(), given.end(), absl::ascii_isascii)) {
-        return one.name().find("xn--") != std::string::npos;
+        return one.name().contains("xn--");
       }
       return absl::AsciiStrToLower(ToAbsl(given)) == one.name();
     };

@@ -138,7 +138,7 @@ class Growth {
       session_.Fail("this node has no cluster port yet: run this command on the node");
       return false;
     }
-    if (self_.host.starts_with('[') || self_.host.find('.') == std::string::npos) {
+    if (self_.host.starts_with('[') || !self_.host.contains('.')) {
       session_.Fail(
           format("other nodes cannot reach this node as `{}`: specify its full name with --host",
                  self_.host));

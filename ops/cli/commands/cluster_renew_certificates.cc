@@ -92,7 +92,7 @@ class NodeRenewal {
     }
     const std::string place = format("{}:{}", host.name, file);
     HOLDFAST_ASSIGN_OR_RETURN(const std::string before, host.Read(file));
-    if (before.find("PRIVATE KEY") != std::string::npos) {
+    if (before.contains("PRIVATE KEY")) {
       return absl::FailedPreconditionError(place +
                                            " also contains the key; give that its own file");
     }

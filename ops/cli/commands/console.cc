@@ -52,8 +52,7 @@ void AddConsole(CLI::App& app, Session& session) {
         AccountRoleText(response.role()));
     const admin::ConsoleLink& link = response.link();
     PrintConsoleLink(session, link);
-    if (link.loopback_address().empty() &&
-        link.url().find("//" + link.hostname()) == std::string::npos) {
+    if (link.loopback_address().empty() && !link.url().contains("//" + link.hostname())) {
       session.err() << "If a load balancer sends you to another node, use --local.\n";
     }
   });

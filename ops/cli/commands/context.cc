@@ -160,8 +160,7 @@ absl::Status CheckSameCluster(const ContextRequest& request) {
   if (saved.empty()) return absl::OkStatus();
   const std::string offered = OfferedAuthority(request).value_or(saved);
   // While a CA is being replaced, one side has both certificates.
-  if (saved.find(offered) != std::string::npos || offered.find(saved) != std::string::npos)
-    return absl::OkStatus();
+  if (saved.contains(offered) || offered.contains(saved)) return absl::OkStatus();
   return absl::AlreadyExistsError(
       format("the context `{}` exists, but trusts another CA, as it does after a restore. To "
              "replace it, use --force instead of --if-missing{}",

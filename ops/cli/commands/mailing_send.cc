@@ -72,7 +72,7 @@ class MailingInputHash {
 
 // A duration counts from `base`.
 int64_t MailingMomentOf(const std::string& option, const std::string& text, int64_t base) {
-  if (text.find('-') != std::string::npos) return MomentOf(option, text);
+  if (text.contains('-')) return MomentOf(option, text);
   return base + static_cast<int64_t>(SecondsOf(option, text));
 }
 

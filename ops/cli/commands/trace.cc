@@ -46,7 +46,7 @@ void PrintSuppressionsOf(const admin::TraceRequest& criteria, const EventStyle& 
                          Session& session) {
   admin::SuppressionListRequest request;
   const std::string& address = criteria.to().empty() ? criteria.address() : criteria.to();
-  if (address.find('@') == std::string::npos || address.starts_with('@')) return;
+  if (!address.contains('@') || address.starts_with('@')) return;
   request.mutable_selection()->set_address(address);
   admin::SuppressionListResponse response;
   session.AllowSeconds(2);  // It needs a quorum, unlike the search.

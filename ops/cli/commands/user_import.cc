@@ -117,7 +117,7 @@ absl::StatusOr<admin::ImportedUser> UserImport::UserOf(const lists::PasswordEntr
     user.add_networks(network);
   }
   if (any_sender_ || !request_.rights().senders().empty()) return user;
-  const bool is_address = user.name().find('@') != std::string::npos;
+  const bool is_address = user.name().contains('@');
   // As a sender, "@shop.example" would permit the whole domain.
   if (user.name().starts_with('@') || (!is_address && domain_.empty())) {
     return absl::InvalidArgumentError(

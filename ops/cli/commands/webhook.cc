@@ -91,7 +91,7 @@ struct WebhookOptions {
     const bool is_listmonk = request.settings().format() == "listmonk";
     if (!authority_file.empty() && authority->empty()) {
       problem = "the file of --receiver-authority is empty";
-    } else if (basic_user.find(':') != std::string::npos) {
+    } else if (basic_user.contains(':')) {
       problem = "--basic-auth takes only the user; the password is read from standard input";
     } else if (!basic_user.empty()) {
       std::string password;

@@ -99,7 +99,7 @@ constexpr Guess kGuessedWords[] = {
 constexpr std::string_view kRelatedGroups[] = {"holdfast,cluster,node", "acme,cert,tls"};
 
 bool IsAmong(std::string_view word, std::string_view words) {
-  return format(",{},", words).find(format(",{},", word)) != std::string::npos;
+  return format(",{},", words).contains(format(",{},", word));
 }
 
 std::string CommandPath(const CLI::App& command) {

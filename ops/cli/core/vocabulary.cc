@@ -97,7 +97,7 @@ std::string RefuseDryRunAsValue(const std::string& text) {
 std::optional<std::string_view> PlaceholderOf(std::string_view option) {
   const std::string word = format(" {} ", option);
   for (const auto& [placeholder, options] : kOptionsByValue) {
-    if (format(" {} ", options).find(word) != std::string::npos) return placeholder;
+    if (format(" {} ", options).contains(word)) return placeholder;
   }
   return std::nullopt;
 }

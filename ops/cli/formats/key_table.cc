@@ -65,7 +65,7 @@ bool HasKeyOrParentKey(std::string_view domain, const std::set<std::string_view>
 
 // One line of the SigningTable, with its key.
 struct SigningRule {
-  bool IsForOneUser() const { return senders.find('@') != std::string::npos && senders[0] != '*'; }
+  bool IsForOneUser() const { return senders.contains('@') && senders[0] != '*'; }
 
   std::string senders;
   const KeyTableEntry* key = nullptr;
@@ -100,7 +100,7 @@ absl::StatusOr<std::vector<SigningRule>> ReadSigningRules(std::string_view text,
 
 std::string UnsignedMailNote(const SigningRule& rule) {
   const std::string_view domain = SenderDomain(rule.senders);
-  const bool is_one_domain = !domain.empty() && domain.find('*') == std::string_view::npos;
+  const bool is_one_domain = !domain.empty() && !domain.contains('*');
   return format(
       "opendkim signs mail from {0} with a key of {1}. Holdfast uses the key of the From domain, "
       "so mail of {2} is sent unsigned. Run `holdfast dkim add {3}`, or sign all mail as {1} with "

@@ -69,7 +69,7 @@ std::string MemberNames::In(std::string_view text) const {
   size_t copied = 0;
   for (const NodeMention& one : NodeMentionsIn(text)) {
     const auto name = unused.extract(one.id);
-    if (name.empty() || text.find(name.mapped()) != std::string_view::npos) continue;
+    if (name.empty() || text.contains(name.mapped())) continue;
     named.append(text.substr(copied, one.begin - copied)).append(Of(one.id));
     copied = one.end;
   }

@@ -30,9 +30,7 @@ bool CanReach(const node::Network& client, const PostfixServer& server) {
   });
 }
 
-bool IsTlsSetting(const PostfixEntry& setting) {
-  return setting.name.find("_tls") != std::string::npos;
-}
+bool IsTlsSetting(const PostfixEntry& setting) { return setting.name.contains("_tls"); }
 
 // One of each set of keys that the tables of "senders" or "recipients" treat alike.
 std::vector<std::string> DistinctKeys(const PostfixRestrictions& rules, std::string_view field) {

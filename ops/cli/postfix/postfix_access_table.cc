@@ -72,8 +72,7 @@ class AccessTableConverter {
       return true;
     }
     const bool is_parent = name.starts_with('.');
-    if (!node::SenderKey(format("@{}", name.substr(is_parent ? 1 : 0))) ||
-        name.find('[') != std::string::npos ||
+    if (!node::SenderKey(format("@{}", name.substr(is_parent ? 1 : 0))) || name.contains('[') ||
         name.find_first_not_of("0123456789.-") == std::string::npos ||
         (table_.field == "clients" && name == "unknown")) {
       return false;

@@ -16,7 +16,7 @@ constexpr std::string_view kNotices = "Postmaster and bounces.";
 
 // Whether the policy accepts it as an address. Commands and files in aliases are not.
 bool IsAddress(std::string_view text) {
-  return text.find('@') != std::string_view::npos && text.find('/') == std::string_view::npos &&
+  return text.contains('@') && !text.contains('/') &&
          node::ReadPolicy(format("postmaster_address: {}", PostfixQuoted(text))).ok();
 }
 
@@ -57,7 +57,7 @@ std::optional<PostfixEntry> VirtualPostmaster(const PostfixContext& context) {
     const std::vector<std::string> targets = ReadPostfixTargets(entry->value);
     if (targets.empty()) return std::nullopt;
     address = targets.front();
-    if (address.find('@') == std::string::npos) address += "@" + origin;
+    if (!address.contains('@')) address += "@" + origin;
     std::vector<std::string> keys = {LowerAscii(address)};
     if (keys.front().ends_with("@" + origin)) keys.push_back(keys[0].substr(0, address.rfind('@')));
     entry = map.Find(keys, {});
@@ -183,7 +183,7 @@ std::vector<std::string> PostfixUserCommands(const PostfixContext& context) {
   std::map<std::string, std::vector<std::string>> senders;
   for (const PostfixEntry& entry : context.Tables("smtpd_sender_login_maps").entries) {
     for (const std::string& user : SplitPostfixList(entry.value)) {
-      if (entry.name.find('@') != std::string::npos) senders[user].push_back(entry.name);
+      if (entry.name.contains('@')) senders[user].push_back(entry.name);
     }
   }
   std::vector<std::string> commands;

@@ -12,7 +12,7 @@
 namespace holdfast::cli {
 namespace {
 
-bool IsWholeDomain(const std::string& key) { return key.find('@') == std::string::npos; }
+bool IsWholeDomain(const std::string& key) { return !key.contains('@'); }
 
 std::string AliasText(const std::string& key) { return IsWholeDomain(key) ? "@" + key : key; }
 

@@ -136,7 +136,7 @@ class BlocklistWriter {
     }
     if (list == lists_.end()) list = lists_.insert(list, {zone, from, "", false});
     list->any_code |= codes->empty();
-    if (list->codes.find(*codes) == std::string::npos) list->codes += *codes;
+    if (!list->codes.contains(*codes)) list->codes += *codes;
   }
 
   // postscreen adds up weights. Only a list that reaches the threshold alone can be converted.

@@ -197,7 +197,7 @@ class CheckConverter {
         return;
       }
       for (const auto& [key, is_entry] : recipients->second->entries) {
-        if (key.find('@') == std::string::npos) {
+        if (!key.contains('@')) {
           verification_.patterns[key] |= is_entry;
         } else if (is_entry) {
           context_.notes.NotPossible(at_, "recipients are verified for whole domains only");

@@ -20,8 +20,7 @@ constexpr PostfixClass kClasses[] = {
 }  // namespace
 
 bool IsPostfixMachine(std::string_view domain, std::string_view hostname) {
-  return domain == hostname || domain.starts_with("localhost") ||
-         domain.find('.') == std::string_view::npos;
+  return domain == hostname || domain.starts_with("localhost") || !domain.contains('.');
 }
 
 PostfixClasses::PostfixClasses(const PostfixContext& context)
@@ -41,8 +40,8 @@ void PostfixClasses::Read(const PostfixContext& context, const PostfixClass& one
     const bool is_exception = !entry.is_literal && entry.name.starts_with('!');
     const std::string name = entry.name.substr(is_exception ? 1 : 0);
     // Addresses and local parts are in some tables beside the domains.
-    if (name.empty() || name.find('@') != std::string::npos) continue;
-    if (one.transport.empty() && at.line == 0 && name.find('.') == std::string::npos) continue;
+    if (name.empty() || name.contains('@')) continue;
+    if (one.transport.empty() && at.line == 0 && !name.contains('.')) continue;
     if (is_exception && name.find_first_of(":/") != std::string::npos) {
       context.notes.NotPossible(
           at, format("the exception `{}` is not a domain, so the domains after it are left out",

@@ -24,8 +24,8 @@ std::string QuotedList(const Texts& texts) {
 // "dc1.example", "dc1.example:3268" or "ldaps://dc1.example/".
 std::string LdapUrl(std::string host, const std::string& port) {
   if (host.ends_with('/')) host.pop_back();
-  if (host.find("://") != std::string::npos) return LowerAscii(host);
-  const bool has_port = host.find(':') != std::string::npos && !host.ends_with(']');
+  if (host.contains("://")) return LowerAscii(host);
+  const bool has_port = host.contains(':') && !host.ends_with(']');
   return format("ldap://{}{}", LowerAscii(host), has_port || port == "389" ? "" : ":" + port);
 }
 
@@ -108,7 +108,7 @@ std::string PostfixDirectories::ReadTable(const Parameters& parameters, Table* t
   if (!filter)
     return format("its filter `{}` does more than compare attributes with %s or %u", query);
   const std::string base = parameters.Value("search_base");
-  if (base.find('%') != std::string::npos) return "its search_base depends on the address";
+  if (base.contains('%')) return "its search_base depends on the address";
   const std::string bind = LowerAscii(parameters.Value("bind", "yes"));
   if (bind == "sasl" || !parameters.Value("tls_cert").empty())
     return "it logs in with SASL or a certificate";

@@ -156,7 +156,7 @@ class DomainWriter {
   };
 
   void Decide(const std::string& pattern, bool is_listed) {
-    if (pattern.find('@') != std::string::npos) return TellAddress(pattern);
+    if (pattern.contains('@')) return TellAddress(pattern);
     if (!domains_.try_emplace(pattern).second) return;
     order_.push_back(pattern);
     const PostfixClasses::Match match = classes_.Find(pattern);
@@ -251,8 +251,7 @@ class DomainWriter {
   }
 
   bool MayBeHosted(const std::string& pattern) const {
-    if (lists::ReadListDomain(pattern) != pattern || pattern.find('.') == std::string::npos)
-      return false;
+    if (lists::ReadListDomain(pattern) != pattern || !pattern.contains('.')) return false;
     // The list of a wildcard in relay_domains would apply to it.
     for (std::string_view wider = pattern; wider != "*";) {
       wider = ParentPattern(wider);
@@ -292,7 +291,7 @@ class DomainWriter {
     const auto may_be_target = [this](const std::string& target) {
       const std::string domain = PostfixAliasDomain(target);
       return CanHost(domain) ||
-             (target != domain && target.find('@') != std::string::npos && !IsAliasDomain(domain) &&
+             (target != domain && target.contains('@') && !IsAliasDomain(domain) &&
               routing_.KindFor(domain) == PostfixDelivery::Kind::kSend);
     };
     KeepHostableAliases(
@@ -338,7 +337,7 @@ class DomainWriter {
       }
       domains_.at(other).has_aliases = true;
       if (!HasList(other)) continue;
-      if (target.find('@') == std::string::npos) {
+      if (!target.contains('@')) {
         TellPostfixAlias(context_, alias,
                          format("only the recipients that {} lists are accepted", other));
       } else if (!IsListed(other, LowerAscii(target.substr(0, target.rfind('@'))))) {
@@ -574,8 +573,7 @@ void WriteRecipientDelimiter(const PostfixContext& context) {
   context.notes.Taken(at);
   context.policy.Add("Address extensions: an entry for alice also matches alice+shop.", field, at);
   constexpr std::string_view kSpecial = "owner_request_special";
-  if (delimiter.find('-') != std::string::npos && settings.IsGiven(kSpecial) &&
-      !settings.IsOn(kSpecial)) {
+  if (delimiter.contains('-') && settings.IsGiven(kSpecial) && !settings.IsOn(kSpecial)) {
     context.notes.NotPossible(
         settings.At(kSpecial),
         "owner-LIST and LIST-request are never split at a delimiter: list such addresses in full");

@@ -44,8 +44,7 @@ bool IsUsualField(const std::string& name) {
 std::string HeaderRuleFields(const std::string& name, const std::string& action) {
   const std::string word = PostfixActionWord(action);
   if (word != "ignore" && word != "strip") {
-    return IsUsualField(name) && action.find('$') == std::string::npos ? PostfixActionLine(action)
-                                                                       : "";
+    return IsUsualField(name) && !action.contains('$') ? PostfixActionLine(action) : "";
   }
   const bool is_received = std::string_view("received:").starts_with(LowerAscii(name));
   return PostfixRuleLine("remove_headers",
@@ -58,7 +57,7 @@ bool ReadNewFrom(const PostfixContext& context, std::string_view setting, const 
                  std::optional<PostfixNewFrom>* from) {
   constexpr std::string_view kFrom = "from:";
   const std::string field = PostfixActionText(line.value);
-  if (!LowerAscii(field).starts_with(kFrom) || field.find('$') != std::string::npos) return false;
+  if (!LowerAscii(field).starts_with(kFrom) || field.contains('$')) return false;
   const smtp::AddressList list = smtp::ReadAddressList(std::string_view(field).substr(kFrom.size()),
                                                        smtp::AddressRole::kSender);
   if (list.addresses.size() != 1 || !list.odd.empty() || !list.addresses[0].has_domain)

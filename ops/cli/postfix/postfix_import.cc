@@ -172,7 +172,7 @@ void TellRead(const PostfixContext& context) {
   tell("append_at_myorigin", !settings.IsOn("append_at_myorigin"),
        "a name without a domain always gets one");
   tell("smtp_sasl_mechanism_filter",
-       LowerAscii(settings.Value("smtp_sasl_mechanism_filter")).find("oauth") != std::string::npos,
+       LowerAscii(settings.Value("smtp_sasl_mechanism_filter")).contains("oauth"),
        "OAuth tokens are not imported: set `oauth` in the route's login");
   const std::string delimiter = settings.Value("smtp_sasl_password_result_delimiter");
   tell("smtp_sasl_password_result_delimiter", !delimiter.empty() && delimiter != ":",

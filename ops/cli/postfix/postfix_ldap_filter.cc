@@ -19,7 +19,7 @@ constexpr int kLdapFilterDepthMax = 16;
 std::optional<PostfixLdapFilter> ReadLdapItem(std::string_view item) {
   const size_t equals = item.find('=');
   if (equals == std::string_view::npos || equals == 0) return std::nullopt;
-  if (item.find('%') == std::string_view::npos) return PostfixLdapFilter{format("({})", item), {}};
+  if (!item.contains('%')) return PostfixLdapFilter{format("({})", item), {}};
   const std::string_view name = item.substr(0, equals);
   const std::string attribute = LowerAscii(name);
   std::string value = LowerAscii(item.substr(equals + 1));
@@ -44,7 +44,7 @@ std::optional<PostfixLdapFilter> CombineLdapFilters(char operation,
   const size_t allowed = operation == '|' ? parts.size() : operation == '&' ? 1 : 0;
   if (parts.empty() || (with_key != 0 && with_key != allowed)) return std::nullopt;
   for (const PostfixLdapFilter& part : parts) {
-    const bool has_conditions = part.text.find("(&") != std::string::npos;
+    const bool has_conditions = part.text.contains("(&");
     if (operation == '|' && has_conditions && part.attributes != all.attributes)
       all.is_exact = false;
   }

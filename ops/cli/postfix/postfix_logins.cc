@@ -103,7 +103,7 @@ std::vector<PostfixEntry> PostfixLogins::Senders() const {
   std::vector<PostfixEntry> senders;
   for (const auto& [value, table] : tables_) {
     for (const PostfixEntry& entry : table.lookup.entries()) {
-      if (!table.by_sender || entry.name.find('@') == std::string::npos) continue;
+      if (!table.by_sender || !entry.name.contains('@')) continue;
       senders.push_back({entry.name, "", entry.file, entry.line, entry.is_literal});
     }
   }
@@ -123,7 +123,7 @@ void PostfixLogins::TellUnused() const {
   for (const auto& [value, table] : tables_) {
     for (const PostfixEntry& entry : table.lookup.entries()) {
       if (used_.contains(&entry)) continue;
-      const bool is_sender = entry.name.find('@') != std::string::npos;
+      const bool is_sender = entry.name.contains('@');
       if (is_sender && !table.by_sender) {
         context_.notes.NoMeaning(entry, "smtp_sender_dependent_authentication is off");
         continue;

@@ -34,8 +34,7 @@ constexpr std::array<std::string_view, 3> kNodeFields[] = {
     {"smtp_connection_cache_time_limit", "attempts", "idle_connection_timeout"}};
 
 std::string ListenAddressText(const std::string& ip, const std::string& port) {
-  return ip.find(':') == std::string::npos ? format("{}:{}", ip, port)
-                                           : format("[{}]:{}", ip, port);
+  return !ip.contains(':') ? format("{}:{}", ip, port) : format("[{}]:{}", ip, port);
 }
 
 class NodeWriter {
@@ -97,7 +96,7 @@ class NodeWriter {
   // In smtpd_tls_chain_files a key is followed by its chain, in the same file or in the next.
   bool HoldsKeyOnly(const std::string& path, const PostfixEntry& at) const {
     if (const std::optional<std::string> text = context_.read(path)) {
-      return text->find("CERTIFICATE-----") == std::string::npos;
+      return !text->contains("CERTIFICATE-----");
     }
     const bool is_key =
         LowerAscii(path.substr(path.rfind('/') + 1)).find("key") != std::string::npos;

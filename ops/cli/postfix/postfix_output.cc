@@ -75,7 +75,7 @@ void PostfixOutput::AddField(std::string_view subject, std::string_view message,
 
 void PostfixOutput::WritePart(Part* part, Page* page) {
   const LineOrigin line_origin{part, nullptr};
-  const bool has_lines = part->text.find('\n') != std::string::npos;
+  const bool has_lines = part->text.contains('\n');
   // After a single line, or above several.
   if (has_lines && !part->from.name.empty()) {
     page->Put(format("# {}\n", Origin(part->from)), {});

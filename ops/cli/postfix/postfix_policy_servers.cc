@@ -76,7 +76,7 @@ bool MayRefuse(const PostfixRule* rule) {
 bool IsSpawned(const PostfixContext& context, const std::string& socket) {
   const bool is_tcp = LowerAscii(socket).starts_with("inet:");
   // `postconf -n` shows no services, and little else can listen in this directory.
-  if (context.services.empty()) return !is_tcp && socket.find("private/") != std::string::npos;
+  if (context.services.empty()) return !is_tcp && socket.contains("private/");
   const auto last = [](const std::string& text) {
     return text.substr(text.find_last_of(":/") + 1);
   };
@@ -265,7 +265,7 @@ class PolicyServerWriter {
           format("has neither an IP address with a port nor a socket path, so it counts as down: "
                  "replace {} with its address",
                  address));
-    } else if (address.find("/private/") != std::string::npos) {
+    } else if (address.contains("/private/")) {
       tell("is in a directory that only Postfix may enter: move the socket, and change `address`");
     }
     context_.policy.Add(kPolicyServers,

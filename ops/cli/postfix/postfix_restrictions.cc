@@ -188,7 +188,7 @@ class RuleCompiler {
         break;
       }
       std::string argument;
-      if (word.find(':') != std::string::npos) {
+      if (word.contains(':')) {
         argument = std::exchange(word, std::string(stage_.table_check));
       } else if (HasArgument(LowerAscii(word)) && i + 1 < words.size()) {
         argument = words[++i];

@@ -144,7 +144,7 @@ void KeepUnchanged(PostfixRewrite* rewrite) {
 }  // namespace
 
 std::string PostfixTargetLine(std::string_view field, const std::string& key) {
-  return PostfixRuleLine(field, key.find('@') == std::string::npos ? "@" + key : key);
+  return PostfixRuleLine(field, !key.contains('@') ? "@" + key : key);
 }
 
 void WritePostfixRewrites(const PostfixContext& context, const std::vector<PostfixServer>& servers,

@@ -36,7 +36,7 @@ void EraseNeutralDomains(std::map<std::string, std::string>* results) {
 
 std::vector<std::string> WiderPostfixKeys(const std::string& key, std::string_view delimiters) {
   std::vector<std::string> keys = PostfixDomainKeys(key, false);
-  if (key.find('@') != std::string::npos) {
+  if (key.contains('@')) {
     const std::string plain = node::SenderKeyWithoutExtension(key, delimiters);
     keys.insert(keys.begin() + 1, plain);
     for (const std::string& one : {key, plain}) keys.push_back(one.substr(0, one.rfind('@') + 1));
@@ -115,7 +115,7 @@ std::map<std::string, PostfixKeys> PostfixMailRules::Group(
     overridden.insert(inherited(key));
     overridden.erase(result);
     if (overridden.empty()) continue;
-    if (key.find("@.") != std::string::npos) {
+    if (key.contains("@.")) {
       inexact.push_back(key);
       continue;
     }

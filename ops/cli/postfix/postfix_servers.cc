@@ -105,7 +105,7 @@ void TellPostfixOverride(const PostfixContext& context, const std::vector<Postfi
   for (const PostfixServer& server : servers) tell(server.settings);
 }
 
-bool IsIpv4Text(std::string_view address) { return address.find(':') == std::string_view::npos; }
+bool IsIpv4Text(std::string_view address) { return !address.contains(':'); }
 
 bool IsLoopbackText(std::string_view address) {
   const auto bytes = node::ParseIpAddress(address);

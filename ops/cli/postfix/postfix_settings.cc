@@ -240,7 +240,7 @@ PostfixEntry PostfixSettings::At(std::string_view name) const {
 std::optional<std::string> PostfixSettings::Raw(std::string_view name) const {
   if (const PostfixEntry* const found = Find(name)) return found->value;
   if (name == "myhostname") {
-    if (machine_.find('.') != std::string::npos) return machine_;
+    if (machine_.contains('.')) return machine_;
     return machine_ + (IsGiven("mydomain") ? ".$mydomain" : ".localdomain");
   }
   if (name == "config_directory") return folder_;

@@ -144,7 +144,7 @@ class Reader {
     const std::string exact = AddressOfPostfixPattern(pattern);
     const std::string name =
         exact.empty() ? AddressOfPostfixPattern(NarrowedPattern(pattern)) : exact;
-    if (name.empty() || result.find('$') != std::string::npos) return false;
+    if (name.empty() || result.contains('$')) return false;
     entry->name = LowerAscii(name);
     entry->value = result;
     if (exact.empty()) tables->narrowed.push_back(*entry);
@@ -172,7 +172,7 @@ std::vector<std::string> ReadPostfixTargets(const std::string& result) {
   };
   // Postfix takes "root admin" as two accounts, where a header field would have a person's name.
   if (result.find_first_of("<(\"") == std::string::npos ||
-      (result.find('<') == std::string::npos && std::ranges::any_of(words, is_special))) {
+      (!result.contains('<') && std::ranges::any_of(words, is_special))) {
     return words;
   }
   const smtp::AddressList list = smtp::ReadAddressList(result);

@@ -27,7 +27,7 @@ std::vector<LogicalLine> LogicalLines(std::string_view text) {
     ++number;
     const std::string_view content = Trimmed(line);
     if (content.empty() || content.front() == '#') continue;
-    const bool continues = kBlanks.find(line.front()) != std::string_view::npos;
+    const bool continues = kBlanks.contains(line.front());
     if (continues && !lines.empty()) {
       lines.back().text += ' ';
       lines.back().text += content;
@@ -65,7 +65,7 @@ std::string_view TakeWord(std::string_view* text, std::string_view marks) {
     const char c = (*text)[end];
     if (c == '{') ++depth;
     if (c == '}' && depth > 0) --depth;
-    if (depth == 0 && marks.find(c) != std::string_view::npos) break;
+    if (depth == 0 && marks.contains(c)) break;
   }
   const std::string_view word = text->substr(begin, end - begin);
   text->remove_prefix(end);

@@ -30,9 +30,7 @@ const PostfixEntry* ResultForSender(const PostfixLookup& table, const std::strin
   return is_none ? nullptr : entry;
 }
 
-bool IsSingleAddress(std::string_view pattern) {
-  return pattern.find('@') != std::string_view::npos;
-}
+bool IsSingleAddress(std::string_view pattern) { return pattern.contains('@'); }
 
 // "[host]:25". Empty if the fields have more than a next hop, a port and a TLS level.
 std::string HostOfFields(std::string_view fields, std::string_view domain, std::string_view port,
@@ -41,7 +39,7 @@ std::string HostOfFields(std::string_view fields, std::string_view domain, std::
   constexpr std::string_view kTlsField = " tls: ";
   if (const size_t at = fields.find(kTlsField); at != std::string_view::npos) {
     *tls = fields.substr(at + kTlsField.size());
-    if (tls->find(' ') != std::string::npos) return "";
+    if (tls->contains(' ')) return "";
     fields = fields.substr(0, at);
   }
   fields.remove_prefix(fields.find('"') + 1);
@@ -134,7 +132,7 @@ void PostfixRouting::ReadSenders() {
        {sender_transports_.entries(), sender_relays_.entries(), routes_.logins().Senders()}) {
     for (const PostfixEntry& entry : entries) {
       if (entry.name == "*" && !entry.is_literal) continue;  // It holds for the sender "".
-      if (entry.name != "<>" && entry.name.find('@') == std::string::npos) {
+      if (entry.name != "<>" && !entry.name.contains('@')) {
         context_.notes.NotPossible(entry, "not a valid sender address");
         continue;
       }
@@ -267,7 +265,7 @@ bool PostfixRouting::CanVerify(const std::string& pattern) {
   const Route& route = routes.at("");
   return routes.size() == 1 && route.resolved.delivery.kind == Kind::kSend &&
          route.fields != kPostfixHeld && route.held_by == nullptr &&
-         route.fields.find(" login {") == std::string::npos;
+         !route.fields.contains(" login {");
 }
 
 PostfixRouting::Primary PostfixRouting::PrimaryFor(const std::string& pattern) {
@@ -339,7 +337,7 @@ void PostfixRouting::WriteRoute(const std::string& pattern, const std::string& s
         *route.held_by);
   }
   if (pattern == "*" && sender.empty() && route.fields == "next_hop: \"mx\"") return;
-  const bool has_lines = route.fields.find('\n') != std::string::npos;
+  const bool has_lines = route.fields.contains('\n');
   context_.policy.Add(kRoutes,
                       format("routes {{{}{} {}{}}}", has_lines ? "\n  " : " ", head, route.fields,
                              has_lines ? "\n" : " "),

@@ -87,7 +87,7 @@ bool SetupFiles::HasPorts() const {
 bool SetupFiles::CheckKey() {
   const std::string key = directory_ + "/secrets.key";
   // A store-only node has none.
-  if (FileExists(key) || node_.existing.find(key) == std::string::npos ||
+  if (FileExists(key) || !node_.existing.contains(key) ||
       node::NodeFieldsOf(node_.existing).value_or(node::NodeFields()).contains("store_only"))
     return true;
   session_.Fail(
@@ -110,8 +110,7 @@ bool SetupFiles::Plan(SetupAnswers& answers, Scope scope, const std::function<bo
   Recall(node_.existing, answers);
   if (getpwnam(kUser) != nullptr && geteuid() == 0) answers.user = kUser;
   answers.recipient_delimiter =
-      node_.existing.empty() ||
-      policy_.existing.find("\nrecipient_delimiter:") != std::string::npos;
+      node_.existing.empty() || policy_.existing.contains("\nrecipient_delimiter:");
   ChooseDomainKind(answers, scope.node_runs);
   answers.ipv6 = ListensOnIpv6();
   // Changed listeners in the node file would override those of the cluster.
@@ -204,18 +203,16 @@ bool SetupFiles::RecordsLatestOptions() const {
 // Commands of earlier versions, and a port 25 that is already public, stay on IPv4.
 bool SetupFiles::ListensOnIpv6() const {
   constexpr std::string_view kIpv6 = "\"[::]:25\"";
-  if (node_.head().find(kIpv6) != std::string::npos) return true;
-  return !services_.options().empty() && !node_.edited() &&
-         node_.existing.find("]:25\"") == std::string::npos &&
-         node_.existing.find("\"0.0.0.0:25\"") == std::string::npos && HasIpv6();
+  if (node_.head().contains(kIpv6)) return true;
+  return !services_.options().empty() && !node_.edited() && !node_.existing.contains("]:25\"") &&
+         !node_.existing.contains("\"0.0.0.0:25\"") && HasIpv6();
 }
 
 // The relay_domains of an earlier release, and those of an edited policy, are left as they are.
 void SetupFiles::ChooseDomainKind(SetupAnswers& answers, bool node_runs) {
   const bool relays = HasRelayDomain(policy_.existing);
   answers.hosted_domains =
-      answers.recipient_delimiter &&
-      (!relays || policy_.existing.find("\ndomain_profiles {") != std::string::npos);
+      answers.recipient_delimiter && (!relays || policy_.existing.contains("\ndomain_profiles {"));
   if (node_.existing.empty()) {
     answers.relay_meanwhile = !CanStartNode(node_.path);
   } else if (relays) {

@@ -52,7 +52,7 @@ int64_t StartOf(const admin::ClusterNode& node) {
 // Host names come from the cluster, and must not become shell syntax or options.
 bool IsShellWord(const std::string& word) {
   return !word.starts_with('-') && std::ranges::all_of(word, [](unsigned char c) {
-    return std::isalnum(c) != 0 || std::string_view(".-_:~+").find(c) != std::string_view::npos;
+    return std::isalnum(c) != 0 || std::string_view(".-_:~+").contains(c);
   });
 }
 

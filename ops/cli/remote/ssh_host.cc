@@ -65,7 +65,7 @@ absl::StatusOr<std::string> SshHost::Run(std::string_view step, const std::strin
           std::string::npos) {
     return absl::InvalidArgumentError(
         format("`{}` is not a host name{}", name,
-               name.find('@') == std::string::npos ? "" : "; name the user with --ssh-user"));
+               !name.contains('@') ? "" : "; name the user with --ssh-user"));
   }
   const std::string marked = format("echo {}{}", kOutputMarker, script);
   std::vector<std::string> words = {"sh", "-c", kAsRoot, marked};

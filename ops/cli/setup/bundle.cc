@@ -59,7 +59,7 @@ absl::Status UnpackCertificate(const admin::BundledCertificate& pair,
   NewFileOptions options{
       .secret = true, .replace = true, .for_node = true, .node_directory = directory};
   HOLDFAST_RETURN_IF_ERROR(WriteNewFile(key, pair.key(), options));
-  options.secret = pair.certificate().find("PRIVATE KEY") != std::string::npos;
+  options.secret = pair.certificate().contains("PRIVATE KEY");
   return WriteNewFile(pair.certificate_file(), pair.certificate(), options);
 }
 

@@ -232,8 +232,7 @@ absl::Status SetServiceAddresses(const NewNode& fresh, config::NodeConfig& node)
 
 std::string NewNode::address() const {
   const std::string& name = peer.empty() ? host : peer;
-  return name.find(':') == std::string::npos ? format("{}:{}", name, port)
-                                             : format("[{}]:{}", name, port);
+  return !name.contains(':') ? format("{}:{}", name, port) : format("[{}]:{}", name, port);
 }
 
 absl::StatusOr<NewNode> ReadNewNode(std::string_view written) {
@@ -268,7 +267,7 @@ absl::StatusOr<NewNode> ReadNewNode(std::string_view written) {
   new_node.host = host;
   const bool is_host = !host.empty() &&
                        host.find_first_of(" \t\r\n\"'@/\\=,;") == std::string::npos &&
-                       (host.find(':') == std::string_view::npos || IsIpAddress(new_node.host));
+                       (!host.contains(':') || IsIpAddress(new_node.host));
   if (!is_host || !IsOwnPort(new_node.port)) return wrong;
   for (size_t i = 1; i < parts.size(); ++i) {
     if (ReadNodeAttribute(parts[i], new_node)) continue;

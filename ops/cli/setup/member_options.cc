@@ -91,8 +91,7 @@ absl::Status ReplaceTrustedNetworks(const std::vector<std::string>& trusted, std
     const AnswerLines present = TrustLines(parsed.trusted_networks());
     AnswerLines wanted = TrustLines(trusted);
     for (const std::string& line : present) {
-      if (TrustsLoopback(line) && text.find(MarkedAnswer(line)) == std::string::npos)
-        wanted.insert(line);
+      if (TrustsLoopback(line) && !text.contains(MarkedAnswer(line))) wanted.insert(line);
     }
     HOLDFAST_RETURN_IF_ERROR(ReplaceAnswerLines(present, wanted, text));
   }

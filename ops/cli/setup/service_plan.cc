@@ -28,7 +28,7 @@ absl::StatusOr<Config> ParseForServices(std::string_view text, std::string_view 
 }
 
 absl::Status ReadServiceName(std::string_view option, std::string& name) {
-  if (ReadDomain(name).ok() && name.find('*') == std::string::npos) return absl::OkStatus();
+  if (ReadDomain(name).ok() && !name.contains('*')) return absl::OkStatus();
   return MakeStatus(absl::StatusCode::kInvalidArgument,
                     "invalid {} `{}`: expected a DNS name, such as mail.example.com", option, name);
 }
@@ -47,7 +47,7 @@ std::vector<std::string> ServiceHosts(const config::NodeConfig& node,
     const auto address = node::ParseListenAddress(listener.address());
     if (!address || address->IsLoopback()) continue;
     for (const node::SocketAddress& one : node::ExpandDualStack(*address)) {
-      const bool is_ipv4 = one.ip.find(':') == std::string::npos;
+      const bool is_ipv4 = !one.ip.contains(':');
       if (is_ipv4 && ipv4.empty()) ipv4 = one.ip;
       if (!is_ipv4 && ipv6.empty()) ipv6 = format("[{}]", one.ip);
     }

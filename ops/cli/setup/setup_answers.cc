@@ -29,8 +29,8 @@ bool HasOddCharacters(std::string_view text) {
 
 // Catches an answer that was meant for another question; the node validates strictly.
 bool LooksLikeName(std::string_view name) {
-  return name.find('.') != std::string_view::npos && !name.starts_with('.') &&
-         !HasOddCharacters(name) && name.find_first_of("@/:<>[]") == std::string_view::npos;
+  return name.contains('.') && !name.starts_with('.') && !HasOddCharacters(name) &&
+         name.find_first_of("@/:<>[]") == std::string_view::npos;
 }
 
 // In lower case and without a trailing dot.
@@ -103,7 +103,7 @@ absl::Status ReadNetwork(std::string& network) {
   const size_t slash = plain.find('/');
   const std::string base(plain.substr(0, slash));
   std::array<unsigned char, sizeof(in6_addr)> bytes{};
-  const int family = base.find(':') == std::string::npos ? AF_INET : AF_INET6;
+  const int family = !base.contains(':') ? AF_INET : AF_INET6;
   const int bits = family == AF_INET ? 32 : 128;
   int prefix = bits;
   bool is_network = inet_pton(family, base.c_str(), bytes.data()) == 1;

@@ -44,8 +44,7 @@ absl::StatusOr<std::string> SubmitTestMail(const std::string& address, const std
                                                                    &curl_easy_cleanup);
   CURL* const curl = handle.get();
   if (curl == nullptr) return absl::UnavailableError("cannot initialize libcurl");
-  const std::string host =
-      address.find(':') == std::string::npos ? address : format("[{}]", address);
+  const std::string host = !address.contains(':') ? address : format("[{}]", address);
   // The path is the name for EHLO.
   curl_easy_setopt(curl, CURLOPT_URL, format("smtp://{}:{}/localhost", host, port).c_str());
   curl_easy_setopt(curl, CURLOPT_PROXY, "");  // Ignores proxies in the environment.
