@@ -29,9 +29,13 @@ def fails_once(verbs, error):
     return f'case $1 in {verbs}) if mkdir ~/$1 2>&-; then echo "E: {error}" >&2; exit 100; fi ;; esac; {APT_GET}'
 
 
+def node_of(version):
+    return f"if [ $1 = --version ]; then echo {version}; else echo $0; fi"
+
+
 STAND_INS = {"apt_get": APT_GET, "apt_cache": offers_all_but("none"), "dpkg_query": "",
              "dpkg": 'echo dpkg "$@"; mkdir -p tree', "bazel": 'echo bazel "$@"', "sudo": 'exec "$@"', "sleep": "",
-             "npm": "mkdir -p node_modules/.bin", "node": "echo $0", "python": 'echo python "$@"'}
+             "npm": "mkdir -p node_modules/.bin", "node": node_of("v26.0.0"), "python": 'echo python "$@"'}
 
 
 def dev(os_release, *arguments, terminal=False, environment=None, **stand_ins):
@@ -187,6 +191,30 @@ def without_the_registry_only_a_build_goes_on():
         expect(code == 1 and "npm registry" in said and "bazel build" not in said, said)
 
 
+def without_node_26_only_a_build_goes_on():
+    for node, found in ((node_of("v25.9.0"), "v25.9.0"), (node_of("v8.17.0"), "v8.17.0"), ("exit 127", "none")):
+        refusal = f"Node.js 26 or later is needed, with npm; found: {found}."
+        for command in ("build", "demo"):
+            code, said = dev(DEBIAN, command, node=node)
+            expect(code == 0 and refusal in said and "--define console=unavailable" in said, said)
+        for command in ("setup", "test", "package", "console lint"):
+            code, said = dev(DEBIAN, *command.split(), node=node)
+            expect(code == 1 and refusal in said and "bazel build" not in said, said)
+            expect(not re.search("apt-get install.* (nodejs|npm)", said), said)
+    expect_equal(dev(DEBIAN, "setup", "build", node=node_of("v27.0.0"))[0], 0, "exit code with a later version")
+
+
+def an_old_link_to_node_is_replaced():
+    with tempfile.TemporaryDirectory() as cache:
+        environment = {"XDG_CACHE_HOME": cache}
+        dev(DEBIAN, "setup", "build", environment=environment)
+        [link] = (place / "bin/node" for place in pathlib.Path(cache).glob("holdfast-npm/*"))
+        link.unlink()
+        link.symlink_to("/bin/sh")
+        code, said = dev(DEBIAN, "build", environment=environment, bazel=f"[ {link} -ef ~/node ] && echo same node")
+        expect(code == 0 and "same node" in said, said)
+
+
 def what_ships_is_optimized():
     for command in (["build", "--release"], ["install"], ["package"]):
         _, said = dev(DEBIAN, *command)
@@ -196,6 +224,7 @@ def what_ships_is_optimized():
 def main():
     counter = cases.from_arguments(__doc__)
     for case in (other_systems_are_told_what_is_missing, apt_decides_among_alternatives, postfix_is_only_unpacked,
+                 without_node_26_only_a_build_goes_on, an_old_link_to_node_is_replaced,
                  locks_are_waited_for, an_interrupted_installation_is_completed, a_terminal_shows_progress,
                  a_prebuilt_demo_needs_no_setup, help_installs_and_builds_nothing, little_memory_means_one_job,
                  without_the_registry_only_a_build_goes_on, what_ships_is_optimized, the_full_help_has_every_command,

@@ -275,7 +275,7 @@ def generated_types(world):
     for program, *words in (("openapi-typescript", "api.json", "--output", "api.ts"),
                             ("tsc", "--strict", "--noEmit", "--skipLibCheck", "--lib", "es5", "use.ts")):
         done = subprocess.run([str(npm.modules() / ".bin" / program), *words], cwd=world.folder, capture_output=True,
-                              text=True, timeout=3 * SECONDS, check=False)
+                              env=npm.environment(), text=True, timeout=3 * SECONDS, check=False)
         expect_equal(done.returncode, 0, done.stdout + done.stderr)
 
 

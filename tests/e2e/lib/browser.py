@@ -74,8 +74,8 @@ class Page:
 class Browser:
     def __init__(self) -> None:
         chromium = shutil.which("chromium-headless-shell")
-        if chromium is None or shutil.which("node") is None:
-            raise FileNotFoundError("there is no chromium or no Node.js: run ops/dev setup test")
+        if chromium is None:
+            raise FileNotFoundError("there is no chromium: run ops/dev setup test")
         self._home = tempfile.mkdtemp(prefix="holdfast-browser-", dir="/tmp")
         self._process = subprocess.Popen(["node", str(SCRIPT), chromium], env={**npm.environment(), "HOME": self._home},
                                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)

@@ -16,5 +16,9 @@ def modules() -> pathlib.Path:
 
 
 def environment() -> dict[str, str]:
-    """For `node SCRIPT`, whose require("nodemailer") then finds it, wherever the script lies."""
-    return {**os.environ, "NODE_PATH": str(modules())}
+    """For `node SCRIPT`, whose require("nodemailer") then finds it, wherever the script lies.
+
+    `node` is the one that setup has checked and linked: Bazel's fixed PATH may have an older one, or none.
+    """
+    path = f"{modules().with_name('bin')}:{os.environ.get('PATH', os.defpath)}"
+    return {**os.environ, "NODE_PATH": str(modules()), "PATH": path}

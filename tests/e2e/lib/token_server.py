@@ -22,7 +22,7 @@ def available() -> str:
         npm.modules()
     except FileNotFoundError as error:
         return str(error)
-    return "" if shutil.which("node") else "there is no Node.js: run ops/dev setup test"
+    return ""
 
 
 class TokenServer:
