@@ -70,7 +70,7 @@ def by_tokens(directory: str, back: sink_module.Sink) -> str:
     certificate, key = certs.self_signed(directory)
     with sink_module.Sink() as behind, token_server.TokenServer(USER, seconds=12, secret=SECRET) as tokens, \
             dovecot.Dovecot(behind.port, certificate, key,
-                            whose_token=f"http://127.0.0.1:{tokens.port}/userinfo?access_token=") as next_hop, \
+                            whose_token=f"http://127.0.0.1:{tokens.port}/whose?access_token=") as next_hop, \
             out_login.running(options(directory, back.port, oauth(next_hop.port, tokens))) as node:
         node.cli("secret", "set", "m365", input_text=SECRET + "\n")
         sender = Sender(node)
@@ -120,7 +120,7 @@ def by_refresh_tokens(directory: str, back: sink_module.Sink) -> str:
     with sink_module.Sink() as behind, \
             token_server.TokenServer(USER, seconds=12, secret=SECRET, refresh_token="first-0ne") as tokens, \
             dovecot.Dovecot(behind.port, certificate, key,
-                            whose_token=f"http://127.0.0.1:{tokens.port}/userinfo?access_token=") as next_hop, \
+                            whose_token=f"http://127.0.0.1:{tokens.port}/whose?access_token=") as next_hop, \
             cluster.Cluster(3, options(directory, back.port, oauth(next_hop.port, tokens, 'refresh_token: "user"'))
                             ) as nodes:
         nodes.start()

@@ -46,9 +46,7 @@ server.service.on("beforeResponse", (response, request) => {
   };
 });
 // How Dovecot asks whose a token is.
-server.service.on("beforeUserinfo", (response, request) => {
-  // Node.js closes an idle connection after five seconds, possibly just as Dovecot reuses it.
-  request.res.set("Connection", "close");
+server.service.addRoute("GET", "/whose", (request, response) => {
   const payload = String(request.query.access_token).split(".")[1] || "";
   let ends = 0;
   try {
@@ -56,7 +54,8 @@ server.service.on("beforeUserinfo", (response, request) => {
   } catch {
     // No token of ours.
   }
-  response.statusCode = ends > now() ? 200 : 401;
-  response.body = ends > now() ? { email: state().user } : { error: "invalid_token" };
+  const [status, body] = ends > now() ? [200, { email: state().user }] : [401, { error: "invalid_token" }];
+  // Node.js closes an idle connection after five seconds, possibly just as Dovecot reuses it.
+  response.writeHead(status, { "Content-Type": "application/json", Connection: "close" }).end(JSON.stringify(body));
 });
 server.issuer.keys.generate("RS256").then(() => server.start(Number(port), "127.0.0.1"));

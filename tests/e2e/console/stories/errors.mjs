@@ -1,6 +1,5 @@
 // Wrong input: the error is at its field, in the console's words, and its remedy is a button.
 import assert from "node:assert/strict";
-import { fileURLToPath } from "node:url";
 
 const HOOK = "http://127.0.0.1:9/";
 const PAUSE = { Name: "errors.example", Reason: "a test" };
@@ -136,7 +135,7 @@ export const dialogs = {
   async "resume a mailing from a message that it delays"({ user, cluster }) {
     const domain = "remedy.example";
     await cluster.cli("destination", "pause", domain, "--for", "1h", "--reason", "a test");
-    const content = ["--text", fileURLToPath(import.meta.url), "--subject", "Remedy"];
+    const content = ["--text", import.meta.filename, "--subject", "Remedy"];
     const sender = ["--from", "news@fernway.example", "--user", "marketing", "--stream", "news"];
     const said = await cluster.cli(
       "mailing",

@@ -106,7 +106,7 @@ export async function* allPages<I extends DescMessage, O extends DescMessage>(
   next: Paging<I, O, unknown>["next"],
   signal?: AbortSignal,
 ): AsyncGenerator<MessageShape<O>> {
-  for (let page: object | undefined = {}; page; ) {
+  for (let page: object | undefined = {}; page;) {
     const response: MessageShape<O> = await read(method, { ...input, ...page }, { signal });
     yield response;
     page = next(response);

@@ -32,7 +32,7 @@ export function EraseDialog({ selection }: { selection: KeptSelection }) {
       }
       run={async ({ reason }, { progress, signal }) => {
         const request = { selection: counted?.selection, reason };
-        for (let erased = 0n; ; ) {
+        for (let erased = 0n; ;) {
           const page = await change(keptPurge, request);
           erased += page.copies;
           const text = `Erased ${plural(erased, "dead letter")}.`;

@@ -1,6 +1,6 @@
 // Turns a page of docs into HTML. Markup in the page becomes text, and no link leaves the manual
 // except to a web address.
-import MarkdownIt from "markdown-it";
+import MarkdownIt, { type Token } from "markdown-it";
 import { to } from "@/lib/routes";
 
 /** Whether the node serves this path below docs: see //:console_manual. */
@@ -46,14 +46,13 @@ function newParser() {
 }
 
 const parser = newParser();
-type Token = ReturnType<typeof parser.parse>[number];
 
 function resolveLinks(inline: Token[], page: string) {
   let isDropped = false;
   for (const token of inline) {
     if (token.type === "link_close") token.hidden = isDropped;
     if (token.type !== "link_open") continue;
-    const link = token.attrGet("href") ?? "";
+    const link = String(token.attrGet("href") ?? "");
     const isWeb = /^https?:\/\//.test(link);
     const route = isWeb ? link : routeOf(link, page);
     token.hidden = isDropped = !route;
