@@ -1,8 +1,15 @@
 # The Holdfast image: docker build -t holdfast .
 # See docs/guides/containers.md. Only instructions that every builder supports are used.
 ARG BASE=docker.io/library/debian:trixie-slim
+# Debian 13 has no Node.js 26, which builds the web console.
+ARG NODE_IMAGE=node:26-trixie-slim
+
+FROM ${NODE_IMAGE} AS node
 
 FROM ${BASE} AS build
+COPY --from=node /usr/local/bin/node /usr/local/bin/
+COPY --from=node /usr/local/lib/node_modules/npm /usr/local/lib/node_modules/npm
+RUN ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm
 WORKDIR /src
 COPY ops/dev ops/packages.txt ops/
 COPY ops/lib/setup ops/lib/setup/

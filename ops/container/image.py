@@ -2,8 +2,9 @@
 path of an archive that is both an OCI archive and input for `docker load`.
 
 The image is named localhost/holdfast:VERSION. Building it needs root, but no container engine and no registry.
-It is based on Debian 13, and compiled there. With HOLDFAST_BIN, a package of those programs takes the place of the
-Dockerfile's first stage. On another release than 13, it includes copies of this machine's libraries.
+It is based on Debian 13, and compiled there, with this machine's Node.js and npm. With HOLDFAST_BIN, a package of those
+programs takes the place of the Dockerfile's build stage. On another release than 13, it includes copies of this
+machine's libraries.
 """
 
 import argparse
@@ -22,6 +23,7 @@ from typing import Any
 import base_system
 import deb
 import install
+import nodejs
 import relocatable
 
 ROOT = pathlib.Path(__file__).absolute().parent.parent.parent
@@ -56,7 +58,7 @@ def add_libraries(package: pathlib.Path, tree: pathlib.Path) -> None:
     subprocess.run(["dpkg-deb", "--build", tree, package], check=True, stdout=sys.stderr)
 
 
-def first_stage_arguments(options: argparse.Namespace, work: pathlib.Path) -> list[str]:
+def build_stage_arguments(options: argparse.Namespace, work: pathlib.Path) -> list[str]:
     if options.from_source:
         cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
         # Bazel's cache keys do not cover the system's compiler and headers, so the container has its own cache.
@@ -65,7 +67,9 @@ def first_stage_arguments(options: argparse.Namespace, work: pathlib.Path) -> li
         # A copy, because ops/dev links the system's Node.js into it.
         (cache / "holdfast-npm").mkdir(exist_ok=True)
         shutil.copytree(cache / "holdfast-npm", work / "npm", symlinks=True)
-        return [f"--volume={compiled}:/root/.cache/holdfast-bazel", f"--volume={work}/npm:/root/.cache/holdfast-npm"]
+        nodejs.copy_to(work / "node")
+        return [f"--volume={compiled}:/root/.cache/holdfast-bazel", f"--volume={work}/npm:/root/.cache/holdfast-npm",
+                f"--build-context=node={work}/node"]
     os.environ.update(DEB_BUILD_OPTIONS="noautodbgsym", DPKG_DEB_COMPRESSOR_TYPE="gzip", DPKG_DEB_COMPRESSOR_LEVEL="1")
     deb.build(options.programs.absolute(), work / "stage/package")
     if platform.freedesktop_os_release().get("VERSION_CODENAME") != SUITE:
@@ -96,9 +100,9 @@ def write_archive(layout: pathlib.Path, out: pathlib.Path) -> None:
 
 
 def build(options: argparse.Namespace, work: pathlib.Path) -> None:
-    first_stage = first_stage_arguments(options, work)
+    build_stage = build_stage_arguments(options, work)
     file_system = options.base or base_system.cached(SUITE, ["apt", "passwd"], options.refresh)
-    buildah(work, "build", "--isolation=chroot", "--pull-never", "--disable-compression=false", *first_stage,
+    buildah(work, "build", "--isolation=chroot", "--pull-never", "--disable-compression=false", *build_stage,
             *base_arguments(file_system, work), f"--tag=oci:{work}/layout", str(ROOT))
     write_archive(work / "layout", options.out)
 
@@ -109,7 +113,7 @@ def main() -> int:
     parser.add_argument("--out", type=pathlib.Path, default=ROOT / "build/image/holdfast.tar", metavar="FILE",
                         help="default: build/image/holdfast.tar")
     parser.add_argument("--from-source", action="store_true",
-                        help="compile in the first stage, as `docker build` does, even if HOLDFAST_BIN is set")
+                        help="compile in the build stage, as `docker build` does, even if HOLDFAST_BIN is set")
     parser.add_argument("--base", type=pathlib.Path, metavar="FILE",
                         help="the base image's file system as a tar archive, of Debian 13")
     parser.add_argument("--refresh", action="store_true", help="rebuild the base image, which is cached for a day")

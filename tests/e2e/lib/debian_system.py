@@ -9,7 +9,8 @@ import base_system
 import install
 from cases import expect
 
-ENVIRONMENT = ("PATH=/usr/sbin:/usr/bin", "HOME=/root", "USER=root", "LANG=C.UTF-8", "DEBIAN_FRONTEND=noninteractive")
+ENVIRONMENT = ("PATH=/usr/local/bin:/usr/sbin:/usr/bin", "HOME=/root", "USER=root", "LANG=C.UTF-8",
+               "DEBIAN_FRONTEND=noninteractive")
 DOWNLOADS = "var/cache/apt/archives"
 
 

@@ -22,6 +22,7 @@ import tempfile
 import cases
 import harness
 import install
+import nodejs
 import other_builds
 import sink as sink_module
 import unpacked
@@ -48,6 +49,7 @@ class Trial:
         for verb, *arguments in (["init"], ["fetch", "--update-shallow", harness.ROOT, "HEAD"],
                                  ["checkout", "--force", "--detach", "FETCH_HEAD"]):
             subprocess.run(["git", verb, "--quiet", *arguments], cwd=clone, check=True)
+        nodejs.copy_to(self.builder.root)
         # The chroot lacks this machine's settings for the npm registry.
         cache = self.builder.root / "root/.cache"
         cache.mkdir(exist_ok=True)
