@@ -186,15 +186,6 @@ class LdapClient::Impl {
     }
     if (ldap_install_tls(ldap_) == LDAP_SUCCESS) return absl::OkStatus();
     if (socket_.failure() != nullptr) return Failure("the TLS handshake failed");
-    char* detail = nullptr;
-    ldap_get_option(ldap_, LDAP_OPT_DIAGNOSTIC_MESSAGE, &detail);
-    // Of all causes, libldap with GnuTLS names only this one.
-    if (TakeLdapText(detail).contains("hostname does not match")) {
-      return MakeStatus(absl::StatusCode::kUnavailable,
-                        "the TLS handshake failed: the server has no certificate for {}; use its "
-                        "name in the URL",
-                        server.host);
-    }
     return MakeStatus(absl::StatusCode::kUnavailable,
                       "the TLS handshake failed; the server needs TLS 1.2 or later, and a valid "
                       "certificate for {} from an authority in {}",

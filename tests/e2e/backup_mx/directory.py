@@ -156,7 +156,7 @@ def passwords_travel_only_over_verified_tls(site):
     for old, new, words in ((str(site.world.authority), str(other), "TLS handshake failed"),
                             (str(site.world.authority), "/no/such/file", "cannot read certificate authorities"),
                             ('"ldap://ldap1.shop.example", "ldap://ldap2.shop.example"', f'"ldap://{FIRST}"',
-                             f"has no certificate for {FIRST}"),
+                             f"certificate for {FIRST}"),
                             ("ldap1.shop.example\", \"ldap://ldap2.shop.example", "ldap1.shop.example:636",
                              "this port needs ldaps://")):
         site.world.set_directories(site.example.replace(old, new))
