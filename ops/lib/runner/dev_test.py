@@ -35,6 +35,7 @@ def node_of(version):
 
 STAND_INS = {"apt_get": APT_GET, "apt_cache": offers_all_but("none"), "dpkg_query": "",
              "dpkg": 'echo dpkg "$@"; mkdir -p tree', "bazel": 'echo bazel "$@"', "sudo": 'exec "$@"', "sleep": "",
+             "gcc": "echo 16",
              "npm": "mkdir -p node_modules/.bin", "node": node_of("v26.0.0"), "python": 'echo python "$@"'}
 
 
