@@ -188,7 +188,7 @@ absl::StatusOr<std::string> NodeFileWithAnswers(const std::string& node_file,
         std::ranges::count_if(all, is_smtp) > 1)
       return node_file;
     first->set_address(given.ipv6 && given.dual_stack ? "*:25" : "0.0.0.0:25");
-    const config::Listener opened = *first;
+    const config::Listener& opened = *first;  // Add() invalidates `first`, but moves no element.
     if (given.ipv6 && !given.dual_stack) (*all.Add() = opened).set_address("[::]:25");
   } else if (node.store_only()) {
     return absl::InvalidArgumentError("--listen: this node is store-only");
