@@ -5,6 +5,6 @@
 
 namespace holdfast::node {
 
-inline constexpr char kVersion[] = "0.7.0~dev";
+inline constexpr char kVersion[] = "0.7.0";
 
 }  // namespace holdfast::node

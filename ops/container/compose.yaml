@@ -2,7 +2,7 @@
 name: holdfast
 
 x-container: &container
-  image: ${HOLDFAST_IMAGE:-localhost/holdfast:0.7.0-dev}
+  image: ${HOLDFAST_IMAGE:-localhost/holdfast:0.7.0}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
