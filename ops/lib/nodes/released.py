@@ -2,7 +2,8 @@
 
 folder = released.programs("0.2.0")  # folder / "node/holdfastd", folder / "ops/cli/holdfast"
 
-They are built once, in 10 to 30 minutes, and kept below ${XDG_CACHE_HOME:-~/.cache}/holdfast-released.
+They are built once, in 10 to 30 minutes, and kept below ${XDG_CACHE_HOME:-~/.cache}/holdfast-released. They have no web
+console.
 """
 
 import contextlib
@@ -100,8 +101,10 @@ def _build(release: str, folder: pathlib.Path) -> None:
     for group in ("build", "released"):
         subprocess.run([ROOT / "ops/dev", "setup", group], check=True)
     jobs = int(subprocess.check_output([ROOT / "ops/container/compile-jobs"]))
+    # A release's web console needs the npm packages of its own lock file, which this tree's setup does not install.
+    options = ["--config=opt", f"--jobs={jobs}", "--define=console=unavailable"]
     try:
-        subprocess.run([*bazel, "build", "--config=opt", f"--jobs={jobs}", *targets], cwd=source, check=True,
+        subprocess.run([*bazel, "build", *options, *targets], cwd=source, check=True,
                        env={**os.environ, "CC": "/usr/bin/gcc"})  # Debian's: a newer one has further warnings.
         for target in targets:
             program = target.removeprefix("//").replace(":", "/")
