@@ -213,14 +213,20 @@ def reports_pass_a_provider_that_refuses_the_null_sender(world):
     with scripted_smtp.Host(answers=answers) as provider:
         world.node.apply_policy(routes={"*": provider.hop},
                                 policy_extra=world.node.options.policy_extra + 'retry { waits: ["1s", "2s"] }')
+
+        def expect_from_postmaster(recipient, text, what):
+            taken = wait_until(
+                lambda: [one for one in provider.taken if recipient in str(one.rcpts) and text in one.content], SECONDS,
+                lambda: f"{what}:\n{world.node.log_tail()}")[0]
+            expect(POSTMASTER in taken.mail and POSTMASTER in email.message_from_bytes(taken.content)["From"], taken)
+
         send(world, TRUSTED, SENDER, ["gone@far.example"])
-        wait_until(lambda: len(provider.said("MAIL FROM:<>")) > 1, SECONDS, "the DSN is refused and retried")
-        send(world, TRUSTED, SENDER, ["here@far.example"])  # It shows that the provider works.
-        report = wait_until(lambda: [one for one in provider.taken if b"gone@far.example" in one.content], SECONDS,
-                            lambda: f"a digest:\n{world.node.log_tail()}")[0]
-        expect(POSTMASTER in report.mail and POSTMASTER in email.message_from_bytes(report.content)["From"], report)
+        expect_from_postmaster(SENDER, b"delivery-status", "the DSN")
+        expect_equal(len(provider.said("MAIL FROM:<>")), 1, "attempts with the null sender")
+        send(world, TRUSTED, "gone@shop.example", ["gone-too@far.example"])  # Its DSN fails too.
+        expect_from_postmaster(POSTMASTER, b"gone-too@far.example", "a digest")
         send(world, TRUSTED, "root@relay.shop.example", ["gone@far.example"])
-        wait_until(lambda: any(b"delivery-status" in one.content for one in provider.taken), SECONDS, "root's DSN")
+        expect_from_postmaster(POSTMASTER, b"delivery-status", "root's DSN")
         drain(world)
 
 
