@@ -47,7 +47,7 @@ def content_and_audit_on_every_node() -> None:
     options = harness.NodeOptions(routes={"*": DEAD_END}, retry_waits=("1h",))
     with cluster_module.Cluster(3, options) as cluster:
         cluster.start()
-        wait_until(cluster.all_led, SECONDS, "each group has a leader")
+        cluster.settle()  # A move of the control group to the node that is drained below would delay audit entries.
         identity, content = send(cluster.nodes[0], "shown", size=700_000)
         for node in cluster.nodes:
             whole = base64.b64decode(node.cli_json("queue", "cat", identity, "--body")["content"])
