@@ -36,7 +36,7 @@ export const dialogs = {
     await user.picture("more features");
     await user.audit();
     await user.open("settings?tab=other");
-    await user.control("Milters").waitFor();
+    await user.control("Reply rules").waitFor();
     await user.picture("unused settings");
     await user.click("Dead letters");
     await user.sees("7d (default)");
