@@ -136,7 +136,7 @@ def nothing_new_is_said(path, level):
 def main():
     counter = cases.from_arguments(__doc__)
     sample.enter_network()
-    for name, release in released.RELEASES.items():
+    for name, release in cases.of_this_shard(list(released.RELEASES.items())):
         path = sample.FOLDER / f"{name}-wire.tar.xz"
         counter.run(f"what {name} says is understood, and gives its rows", a_release_is_understood, path, release.level)
         counter.run(f"today's nodes say nothing that {name} does not know", nothing_new_is_said, path, release.level)
