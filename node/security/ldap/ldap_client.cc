@@ -12,6 +12,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "node/security/ldap/ldap_certificate.h"
 #include "node/security/ldap/ldap_socket.h"
 #include "smtp/stream/system_roots.h"
 
@@ -73,33 +74,20 @@ class LdapClient::Impl {
   explicit Impl(std::function<bool()> is_stopping) : socket_(std::move(is_stopping)) {}
   ~Impl() {
     socket_.Allow(absl::Milliseconds(100));
-    if (ldap_ != nullptr) ldap_unbind_ext(ldap_, nullptr, nullptr);
+    Close();
   }
 
-  absl::Status Connect(const DirectoryServer& server, const std::string& authority_file) {
-    // The library's first call reads its configuration, and is not thread-safe.
-    static const int kInitialized = [] {
-      int level = 0;
-      return ldap_get_option(nullptr, LDAP_OPT_DEBUG_LEVEL, &level);
-    }();
+  absl::Status Connect(const DirectoryServer& server, std::string authority_file) {
+    if (authority_file.empty()) authority_file = smtp::SystemRootsFile();
     socket_.Allow(kLdapConnectTime);
-    HOLDFAST_ASSIGN_OR_RETURN(const int descriptor, socket_.Connect(server));
-    const int version = LDAP_VERSION3;
-    const int never = LDAP_DEREF_NEVER;
-    ber_len_t bytes_max = kLdapEntryBytesMax;
-    if (kInitialized != LDAP_OPT_SUCCESS ||
-        ldap_init_fd(descriptor, LDAP_PROTO_TCP, server.url.c_str(), &ldap_) != LDAP_SUCCESS) {
-      close(descriptor);
-      return absl::UnavailableError("libldap cannot use the connection");
-    }
-    if (!Set(LDAP_OPT_PROTOCOL_VERSION, &version) || !Set(LDAP_OPT_REFERRALS, LDAP_OPT_OFF) ||
-        !Set(LDAP_OPT_DEREF, &never) ||
-        ldap_get_option(ldap_, LDAP_OPT_SOCKBUF, &buffer_) != LDAP_OPT_SUCCESS ||
-        ber_sockbuf_ctrl(buffer_, LBER_SB_OPT_SET_MAX_INCOMING, &bytes_max) != 1 ||
-        !socket_.AttachTo(buffer_))
-      return Failure("libldap has refused an option");
+    HOLDFAST_RETURN_IF_ERROR(OpenSocket(server));
     if (!server.implicit_tls && socket_.is_loopback()) return absl::OkStatus();
-    return StartTls(server, authority_file.empty() ? smtp::SystemRootsFile() : authority_file);
+    HOLDFAST_RETURN_IF_ERROR(PrepareTls(server, authority_file, LDAP_OPT_X_TLS_HARD));
+    if (ldap_install_tls(ldap_) == LDAP_SUCCESS) return CheckTlsVersion();
+    if (socket_.failure() != nullptr) return Failure("the TLS handshake failed");
+    const std::string cause = ExplainFailedHandshake(server, authority_file);
+    Close();
+    return MakeStatus(absl::StatusCode::kUnavailable, "the TLS handshake failed: {}", cause);
   }
 
   absl::Status Bind(const std::string& dn, std::string password) {
@@ -162,12 +150,41 @@ class LdapClient::Impl {
                       "{}: {}", what, why);
   }
 
+  void Close() {
+    if (ldap_ != nullptr) ldap_unbind_ext(std::exchange(ldap_, nullptr), nullptr, nullptr);
+  }
+
+  absl::Status OpenSocket(const DirectoryServer& server) {
+    // The library's first call reads its configuration, and is not thread-safe.
+    static const int kInitialized = [] {
+      int level = 0;
+      return ldap_get_option(nullptr, LDAP_OPT_DEBUG_LEVEL, &level);
+    }();
+    HOLDFAST_ASSIGN_OR_RETURN(const int descriptor, socket_.Connect(server));
+    const int version = LDAP_VERSION3;
+    const int never = LDAP_DEREF_NEVER;
+    ber_len_t bytes_max = kLdapEntryBytesMax;
+    if (kInitialized != LDAP_OPT_SUCCESS ||
+        ldap_init_fd(descriptor, LDAP_PROTO_TCP, server.url.c_str(), &ldap_) != LDAP_SUCCESS) {
+      close(descriptor);
+      return absl::UnavailableError("libldap cannot use the connection");
+    }
+    if (!Set(LDAP_OPT_PROTOCOL_VERSION, &version) || !Set(LDAP_OPT_REFERRALS, LDAP_OPT_OFF) ||
+        !Set(LDAP_OPT_DEREF, &never) ||
+        ldap_get_option(ldap_, LDAP_OPT_SOCKBUF, &buffer_) != LDAP_OPT_SUCCESS ||
+        ber_sockbuf_ctrl(buffer_, LBER_SB_OPT_SET_MAX_INCOMING, &bytes_max) != 1 ||
+        !socket_.AttachTo(buffer_))
+      return Failure("libldap has refused an option");
+    return absl::OkStatus();
+  }
+
   // The options are this connection's own, so ldap.conf and the environment cannot weaken them.
-  absl::Status StartTls(const DirectoryServer& server, const std::string& authority_file) {
-    const int hard = LDAP_OPT_X_TLS_HARD;
+  absl::Status PrepareTls(const DirectoryServer& server, const std::string& authority_file,
+                          int verification) {
     const int version = LDAP_OPT_X_TLS_PROTOCOL_TLS1_2;
     const int is_server = 0;
-    if (access(authority_file.c_str(), R_OK) != 0 || !Set(LDAP_OPT_X_TLS_REQUIRE_CERT, &hard) ||
+    if (access(authority_file.c_str(), R_OK) != 0 ||
+        !Set(LDAP_OPT_X_TLS_REQUIRE_CERT, &verification) ||
         !Set(LDAP_OPT_X_TLS_PROTOCOL_MIN, &version) ||
         !Set(LDAP_OPT_X_TLS_CACERTFILE, authority_file.c_str()) ||
         !Set(LDAP_OPT_X_TLS_NEWCTX, &is_server)) {
@@ -184,12 +201,38 @@ class LdapClient::Impl {
                           "TLS is required, but STARTTLS ended with {}", result.text);
       }
     }
-    if (ldap_install_tls(ldap_) == LDAP_SUCCESS) return absl::OkStatus();
-    if (socket_.failure() != nullptr) return Failure("the TLS handshake failed");
+    return absl::OkStatus();
+  }
+
+  // With GnuTLS, libldap ignores LDAP_OPT_X_TLS_PROTOCOL_MIN.
+  absl::Status CheckTlsVersion() {
+    char* name = nullptr;
+    ldap_get_option(ldap_, LDAP_OPT_X_TLS_VERSION, &name);
+    const std::string version = TakeLdapText(name);  // "TLS1.2", or "TLSv1.2" with OpenSSL.
+    const size_t number = version.find("1.");
+    if (version.starts_with("TLS") && number != version.npos && version.substr(number) >= "1.2")
+      return absl::OkStatus();
     return MakeStatus(absl::StatusCode::kUnavailable,
-                      "the TLS handshake failed; the server needs TLS 1.2 or later, and a valid "
-                      "certificate for {} from an authority in {}",
-                      server.host, authority_file);
+                      "the server uses {}, but TLS 1.2 or later is required", version);
+  }
+
+  // libldap discards the cause and the certificate. A second handshake, without verification, gets
+  // the certificate. The caller must close that connection unused.
+  std::string ExplainFailedHandshake(const DirectoryServer& server,
+                                     const std::string& authority_file) {
+    Close();
+    absl::Status status = OpenSocket(server);
+    if (status.ok()) status = PrepareTls(server, authority_file, LDAP_OPT_X_TLS_NEVER);
+    if (!status.ok()) return std::string(Message(status));
+    if (ldap_install_tls(ldap_) != LDAP_SUCCESS) {
+      if (socket_.failure() != nullptr) return socket_.failure();
+      return "the server must offer TLS 1.2 or later on this port, and must not require a client "
+             "certificate";
+    }
+    berval der = {};
+    ldap_get_option(ldap_, LDAP_OPT_X_TLS_PEERCERT, &der);
+    const std::unique_ptr<void, decltype(&ber_memfree)> owned(der.bv_val, ber_memfree);
+    return ExplainRefusedCertificate(ViewOf(der), server.host, authority_file);
   }
 
   absl::StatusOr<LdapMessage> NextMessage(int id) {

@@ -19,6 +19,7 @@ READER, READER_PASSWORD = f"cn=relay,{BASE}", "the reader's password"
 SENDERS = f"cn=senders,{BASE}"
 ADMIN, ADMIN_PASSWORD = f"cn=admin,{BASE}", "admin"
 UNLIMITED = f'limits dn.exact="{READER}" size=unlimited'
+ONLY_TLS_1_1 = "TLSCipherSuite NORMAL:-VERS-ALL:+VERS-TLS1.1"  # For Debian 12, whose slapd uses GnuTLS.
 SCHEMAS = ("core", "cosine", "inetorgperson", "misc")
 # proxyAddresses has its number in Active Directory. bind_anon_dn makes an empty password succeed, as it does there.
 SETTINGS = """attributetype ( 1.2.840.113556.1.2.210 NAME 'proxyAddresses' EQUALITY caseIgnoreMatch

@@ -153,10 +153,11 @@ def passwords_travel_only_over_verified_tls(site):
     (site.folder / "other").mkdir()
     other, _ = certs.self_signed(site.folder / "other", "ldap1.shop.example")
     before = site.binds(slapd.READER)
-    for old, new, words in ((str(site.world.authority), str(other), "TLS handshake failed"),
+    both = '"ldap://ldap1.shop.example", "ldap://ldap2.shop.example"'
+    for old, new, words in ((str(site.world.authority), str(other), f"to a certificate authority in {other}"),
                             (str(site.world.authority), "/no/such/file", "cannot read certificate authorities"),
-                            ('"ldap://ldap1.shop.example", "ldap://ldap2.shop.example"', f'"ldap://{FIRST}"',
-                             f"certificate for {FIRST}"),
+                            (both, f'"ldap://{FIRST}"', f"has no certificate for {FIRST}"),
+                            (both, '"ldaps://ldap1.shop.example:389"', "TLS 1.2 or later on this port"),
                             ("ldap1.shop.example\", \"ldap://ldap2.shop.example", "ldap1.shop.example:636",
                              "this port needs ldaps://")):
         site.world.set_directories(site.example.replace(old, new))
@@ -166,8 +167,13 @@ def passwords_travel_only_over_verified_tls(site):
     site.server.start()
     site.world.set_directories(site.example)
     site.failed_sync("TLS is required")
-    expect_equal(site.binds(slapd.READER), before, "binds")
+    site.server.tls = certs.expired(site.folder / "other", *tls)
+    site.server.start()
+    site.failed_sync("certificate has expired")
     site.server.tls = tls
+    site.server.start(slapd.ONLY_TLS_1_1)
+    site.failed_sync("uses TLS1.1")
+    expect_equal(site.binds(slapd.READER), before, "binds")
     site.server.start()
     for url in (site.server.url, f"LDAPS://127.0.0.1:{site.server.tls_port}/"):
         site.world.set_directories(site.example.replace("ldap://ldap1.shop.example", url))

@@ -24,6 +24,13 @@ def self_signed(directory, name="localhost", address="127.0.0.1", more_names=())
     return certificate, key
 
 
+def expired(directory, certificate, key):
+    """A copy of a self-signed certificate that ended a day ago; returns its path and the key's."""
+    copy = pathlib.Path(directory) / "expired.pem"
+    run_client(["openssl", "x509", "-in", str(certificate), "-signkey", str(key), "-days", "-1", "-out", str(copy)])
+    return copy, key
+
+
 def server_context(certificate, key=None):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
