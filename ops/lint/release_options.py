@@ -2,6 +2,7 @@
 
 Every unit must be optimized, and have Debian's hardening options: those of `dpkg-buildflags` on Debian 13 with
 hardening=+all. The programs themselves could not show this, because one hardened unit satisfies `hardening-check`.
+Without a build ID, dh_strip would make no packages with symbols.
 """
 
 import json
@@ -26,7 +27,7 @@ COMPILER = {
     **{"x86_64": {"-fcf-protection.*": "-fcf-protection"},
        "aarch64": {"-mbranch-protection.*": "-mbranch-protection=standard"}}.get(platform.machine(), {}),
 }
-LINKER = {"(no)?relro": "relro", "now|lazy": "now", "-(no-)?pie": "(-pie)?"}
+LINKER = {"(no)?relro": "relro", "now|lazy": "now", "-(no-)?pie": "(-pie)?", "--build-id.*": "--build-id=sha1"}
 
 
 def missing(arguments: list[str], rules: dict[str, str]) -> list[str]:
