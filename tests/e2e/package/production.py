@@ -132,14 +132,15 @@ class Job:
             self.site.boot(name, with_package=name in ("relay1", "workstation"))
         return self.follow(COMMANDS_MAX[self.role], self.role, "Add the other nodes")
 
-    def each_node_serves_both_names(self) -> None:
+    def each_node_serves_its_names(self) -> None:
         checks = {"Smarthost": (self.check_submission, self.check_console), "Backup MX": (self.check_backup_mx,),
                   "Bulk relay": (self.check_submission, self.check_bulk)}[self.role]
         for own, address in NODES.items():
             for check in checks:
                 check(own, address)
-                check(SHARED, address)
-            if self.role != "Backup MX":
+            if self.role != "Backup MX":  # Its MX records name each node.
+                for check in checks:
+                    check(SHARED, address)
                 port = 443 if self.role == "Bulk relay" else 7443
                 self.site.run(own.partition(".")[0], f": </dev/tcp/::1/{port} && : </dev/tcp/::1/587")
             status = f"holdfast --context prod --address {own} cluster status"
@@ -160,7 +161,7 @@ class Job:
         self.site.note("(relay1 is destroyed; a clean machine gets its name and address.)\n")
         self.site.boot("relay1")
         count = self.follow(REPLACEMENT_COMMANDS_MAX, "Replace a lost node")
-        self.each_node_serves_both_names()
+        self.each_node_serves_its_names()
         return count
 
     def a_member_gets_another_port(self) -> None:
@@ -258,7 +259,7 @@ def run_steps(counter: cases.Cases, site: Site, role: str) -> bool:
         return (counter.run(f"{role}: three nodes are installed", job.three_nodes_are_installed)
                 and SelfRepair(site, job.printed(PASSWORD)).run(counter))
     job = Job(site, role)
-    steps = ((job.three_nodes_are_installed, job.each_node_serves_both_names, job.doctor_has_no_warning,
+    steps = ((job.three_nodes_are_installed, job.each_node_serves_its_names, job.doctor_has_no_warning,
               job.the_first_node_is_replaced, job.a_member_gets_another_port)
              if role in COMMANDS_MAX else (job.setup_is_killed_and_repeated, job.sendmail_follows_the_port))
     return all(counter.run(f"{role}: {step.__name__.replace('_', ' ')}", step) for step in steps)
