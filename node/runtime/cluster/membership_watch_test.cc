@@ -109,7 +109,9 @@ TEST_F(MembershipWatchTest, SlowLeaderAndLaggingReplicaStillConfirm) {
   for (int second = 0; second < 100; ++second) {
     if (++read_index_ > 8) freshness_.OnApplied(read_index_ - 8);
     RunFor(absl::Seconds(1));
-    if (second > 10) ASSERT_TRUE(Accepts()) << second;
+    if (second > 10) {
+      ASSERT_TRUE(Accepts()) << second;
+    }
   }
 }
 
