@@ -600,7 +600,7 @@ void Replica::ShrinkCache() {
 
 void Replica::CountSilence() {
   core_.VisitProgress([this](NodeId node, const Progress& progress) {
-    int& silent = silent_ticks_.try_emplace(node, options_.election_ticks).first->second;
+    int& silent = silent_ticks_[node];
     silent = progress.recent_active() ? 0 : std::min(silent + 1, options_.election_ticks);
   });
 }
@@ -609,8 +609,9 @@ void Replica::FillMembers(GroupStatus& status) const {
   std::map<NodeId, GroupStatus::Member> before = std::exchange(status.members, {});
   core_.VisitProgress([&](NodeId node, const Progress& progress) {
     const auto silent = silent_ticks_.find(node);
+    // Silence counts from the election: a new leader has heard only from a quorum.
     const bool active = node == options_.self || progress.recent_active() ||
-                        (silent != silent_ticks_.end() && silent->second < options_.election_ticks);
+                        silent == silent_ticks_.end() || silent->second < options_.election_ticks;
     status.members.insert(before.extract(node));
     status.members[node] = {progress.match(), active, progress.learner()};
   });

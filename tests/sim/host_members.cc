@@ -196,7 +196,8 @@ bool HostMembers::LeftQueueGroups(NodeId node) const {
 void HostMembers::HandOver(HostNode& node, const raft::GroupStatus& group) {
   std::vector<NodeId> fit;
   for (const auto& [other, member] : group.members) {
-    if (other != node.id() && member.active && !member.learner) fit.push_back(other);
+    if (other != node.id() && member.active && member.match != 0 && !member.learner)
+      fit.push_back(other);
   }
   if (!fit.empty()) {
     node.host().TransferLeadership(group.group, fit[luck_.Below(fit.size())]);

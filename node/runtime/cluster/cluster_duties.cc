@@ -7,6 +7,7 @@
 #include "node/config/config_reader.h"
 #include "node/replication/peers/peer_calls.h"
 #include "node/runtime/cluster/level_choice.h"
+#include "node/runtime/cluster/member_answers.h"
 #include "node/runtime/cluster/replication_faults.h"
 #include "proto/command.pb.h"
 
@@ -515,7 +516,7 @@ NodeId ClusterDuties::BestFollower(const raft::GroupStatus& group, bool willing_
   for (const NodeId voter : group.voters) {
     const auto member = group.members.find(voter);
     if (voter == options_.self || member == group.members.end()) continue;
-    if (!member->second.active || member->second.match + kEntriesBehindMax < best) continue;
+    if (!Answers(member->second) || member->second.match + kEntriesBehindMax < best) continue;
     if (member->second.stalled) continue;
     if (Refuses(voter) || (!among.empty() && !among.contains(voter))) continue;
     fit.push_back(voter);

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "node/runtime/cluster/cluster_duties.h"
+#include "node/runtime/cluster/member_answers.h"
 
 namespace holdfast::node {
 
@@ -75,7 +76,7 @@ NodeId ClusterDuties::FullyConnectedFollower(const raft::GroupStatus& group) con
   NodeId found;
   for (const auto& [node, member] : group.members) {
     const std::optional<HeardBeat> heard = HeardLately(node);
-    if (!heard || !member.active || member.learner || member.stalled || removed.contains(node))
+    if (!heard || !Answers(member) || member.learner || member.stalled || removed.contains(node))
       continue;
     const peer_call::Beat& beat = heard->beat;
     const peer_call::Fitness& fitness = beat.fitness();

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "node/runtime/cluster/member_answers.h"
+
 namespace holdfast::node {
 
 NodeId HomeOf(GroupId group, std::vector<NodeId> voters) {
@@ -19,7 +21,7 @@ std::vector<LeaderMove> LeaderBalance::Next(const std::vector<raft::GroupStatus>
     const NodeId home = HomeOf(group.group, group.voters);
     const auto member = group.members.find(home);
     const bool fit = group.leading && !group.handing_over && home != self_ &&
-                     member != group.members.end() && member->second.active &&
+                     member != group.members.end() && Answers(member->second) &&
                      member->second.match + options_.entries_behind_max >= group.commit &&
                      may_take(home);
     if (!fit) {

@@ -45,6 +45,15 @@ TEST(LeaderBalanceTest, AGroupGoesHomeOnceItsHomeWasFitForAWhile) {
   EXPECT_EQ(moves[0].target, kTwo);
 }
 
+TEST(LeaderBalanceTest, AHomeThatHasNotAnsweredGetsNothing) {
+  LeaderBalance balance(kOne, {});
+  raft::GroupStatus group = BalancedGroup();
+  group.commit = 1;
+  group.members[kTwo].match = 0;
+  for (const int second : {100, 200})
+    EXPECT_TRUE(balance.Next({group}, Anybody, absl::Seconds(second)).empty());
+}
+
 TEST(LeaderBalanceTest, AFlappingHomeGetsNothing) {
   LeaderBalance balance(kOne, {});
   raft::GroupStatus away = BalancedGroup();

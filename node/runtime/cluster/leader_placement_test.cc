@@ -144,7 +144,7 @@ class PlacementSimulation {
       status.leader = leader;
       status.leading = leader == node;
       status.voters = voters_;
-      for (const NodeId voter : voters_) status.members[voter].active = !nodes_.at(voter).dead;
+      for (const NodeId voter : voters_) status.members[voter] = {1, !nodes_.at(voter).dead};
       groups.push_back(std::move(status));
     }
     return groups;
@@ -283,7 +283,7 @@ TEST(LeaderPlacementTest, WhatOthersOrPeopleMovedStaysForAMinute) {
   group.group = GroupId{2};
   group.leading = true;
   group.voters = {NodeId{1}, NodeId{2}, NodeId{3}};
-  for (const NodeId node : group.voters) group.members[node].active = true;
+  for (const NodeId node : group.voters) group.members[node] = {1, true};
   const std::map<NodeId, PeerLoad> peers{{NodeId{2}, {0, true}}, {NodeId{3}, {0, true}}};
   LeaderPlacement told(NodeId{1}, {});
   LeaderPlacement asked(NodeId{1}, {});

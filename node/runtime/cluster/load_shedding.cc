@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <tuple>
 
+#include "node/runtime/cluster/member_answers.h"
+
 namespace holdfast::node {
 namespace {
 
@@ -38,7 +40,7 @@ NodeId LoadShedding::TargetFor(const raft::GroupStatus& group, const LoadState& 
     const auto member = group.members.find(voter);
     const auto peer = peers.find(voter);
     if (voter == self_ || member == group.members.end() || peer == peers.end()) continue;
-    const bool up_to_date = member->second.active && !member->second.learner &&
+    const bool up_to_date = Answers(member->second) && !member->second.learner &&
                             member->second.match + options_.entries_behind_max >= group.commit;
     if (!up_to_date || !peer->second.takes) continue;
     uint32_t permille = peer->second.permille;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "node/runtime/cluster/member_answers.h"
+
 namespace holdfast::node {
 namespace {
 
@@ -26,7 +28,7 @@ bool OthersAreMajority(const raft::GroupStatus& group, NodeId leaving) {
     if (voter == leaving) continue;
     ++stay;
     const auto member = group.members.find(voter);
-    active += member != group.members.end() && member->second.active && !member->second.stalled;
+    active += member != group.members.end() && Answers(member->second) && !member->second.stalled;
   }
   return stay > 0 && active * 2 > stay;
 }
@@ -36,9 +38,9 @@ bool MayVoteNow(NodeId node, const raft::GroupStatus& group, const MemberRules& 
   const auto member = group.members.find(node);
   // Who has acknowledged nothing may not have begun: it asks the control group for that, which must
   // not wait for its vote. A new member counts as active, and a short log as caught up with.
-  return Has(group.learners, node) && member != group.members.end() && member->second.active &&
-         !member->second.stalled && member->second.match != 0 &&
-         member->second.match + kPromoteWithinEntries >= group.last && rules.may_vote(node);
+  return Has(group.learners, node) && member != group.members.end() && Answers(member->second) &&
+         !member->second.stalled && member->second.match + kPromoteWithinEntries >= group.last &&
+         rules.may_vote(node);
 }
 
 // As many of those who wait for an odd number as make one.

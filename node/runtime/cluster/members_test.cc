@@ -209,6 +209,8 @@ TEST(MembersTest, ARemovedNodeGoesWhereTheOthersAreAMajority) {
   EXPECT_FALSE(Next(group, {Removed(kNode3)}, kNode1, /*may_leave=*/false).has_value());
   group.members[kNode2].active = false;
   EXPECT_FALSE(Next(group, {Removed(kNode3)}).has_value());
+  group.members[kNode2] = {/*match=*/0, /*active=*/true};  // It has not answered the new leader.
+  EXPECT_FALSE(Next(group, {Removed(kNode3)}).has_value());
 }
 
 TEST(MembersTest, ALearnerThatIsRemovedJustGoes) {

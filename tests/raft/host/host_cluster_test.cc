@@ -247,6 +247,24 @@ TEST(HostClusterTest, ALeaderKnowsHowFarItsFollowersAre) {
   EXPECT_EQ(status.voters, cluster.nodes());
 }
 
+TEST(HostClusterTest, ANewLeaderWaitsAnElectionTimeoutForAMembersFirstAnswer) {
+  HostCluster cluster(3);
+  const NodeId first = cluster.AwaitLeader();
+  const NodeId second = Others(cluster, first)[0];
+  const NodeId late = Others(cluster, first)[1];
+  ASSERT_TRUE(cluster.Propose(first, "x").status.ok());
+  cluster.CutOff(late);
+  cluster.host(first).TransferLeadership(kGroup, second);
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.host(second).Status(kGroup)->leading; }));
+  const auto member = [&] { return cluster.host(second).Status(kGroup)->members[late]; };
+  for (int tick = 0; tick < 3; ++tick) {
+    EXPECT_TRUE(member().active) << "tick " << tick;
+    EXPECT_EQ(member().match, 0u);
+    cluster.Tick();
+  }
+  EXPECT_TRUE(cluster.RunUntil([&] { return !member().active; }, 60));
+}
+
 TEST(HostClusterTest, AMemberIsActiveUntilItWasSilentForAnElectionTimeout) {
   HostCluster cluster(3);
   const NodeId leader = cluster.AwaitLeader();
