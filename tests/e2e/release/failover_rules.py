@@ -51,7 +51,9 @@ class Trial:
         harness.wait_empty(self.world.running())
 
     def fail_over(self):
+        """The fallback defers meanwhile, because a kill during a delivery may cause a duplicate."""
         cluster = self.world.cluster
+        self.second.answers = {"RCPT": "451 4.2.0 Later"}
         for node in set(cluster.nodes) - set(cluster.running()):
             node.start()
             node.wait_admin_service()
@@ -69,10 +71,11 @@ class Trial:
 
     def before_the_switch(self):
         self.first.close()
-        self.arrive(self.second, self.fail_over() | self.send())
+        queued = self.fail_over()
+        self.second.answers = {}
+        self.arrive(self.second, queued | self.send())
 
     def while_the_fallback_is_in_use(self):
-        self.second.answers = {"RCPT": "451 4.2.0 Later"}
         queued = self.fail_over()
         expect_equal(self.switches(), [1, 1], "switches that the survivors know")
         self.second.answers = {}
