@@ -256,6 +256,7 @@ def gentle_return():
     with World(nodes=3, profile=profile.format("1h"), postfix_primary=False, retry_waits=HOURLY,
                steady_leaders=False) as world:
         wait_hosted(world, DOMAIN)
+        world.cluster.wait_home()  # Transfers of groups during the return would change the order.
         world.mailboxes.close()
         old = queue_mail(world, 6, [f"late@{DOMAIN}"], "old")
         new = queue_mail(world, 240, [f"late@{DOMAIN}"], "new")
