@@ -1,6 +1,7 @@
 // node/security/ldap/ldap_certificate.h
 // Explains why libldap has refused a server's certificate, which it does not say itself. The text
 // is for the operator, and decides nothing.
+// Threads: any.
 #pragma once
 
 #include <string>
