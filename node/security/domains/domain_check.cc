@@ -622,6 +622,7 @@ std::vector<Finding> CheckNodes(ClusterIdentity identity, smtp::DnsNotes& dns) {
   for (const PooledAddress& one : identity.pooled) {
     if (IsReachable(one.address)) findings.push_back(PtrOfPooled(one, dns));
   }
+  by_name.erase("");  // Of nodes that have sent no heartbeat.
   for (const auto& [name, addresses] : by_name) findings.push_back(EhloOf(name, addresses, dns));
   if (std::string hidden = WhatIsHidden(identity); !hidden.empty()) {
     findings.push_back({Verdict::kWarn, "PTR", std::move(hidden), {}});

@@ -404,6 +404,12 @@ TEST_F(DomainCheckTest, TheNameInEhloHasSpfForBounces) {
             "warn: a node uses [127.0.0.1] as its EHLO name: set `hostname` in its node file");
 }
 
+TEST_F(DomainCheckTest, ANodeWithoutAHeartbeatHasNoEhloFinding) {
+  identities_.nodes.push_back({3, "", {}, {}});
+  identities_.public_addresses = {Ip("192.0.2.1"), Ip("192.0.2.2")};
+  EXPECT_EQ(Say("EHLO"), "ok: relay1.example.com passes SPF, which applies to bounces");
+}
+
 TEST_F(DomainCheckTest, MtaStsPoliciesListUsWhereWeAreTheMx) {
   const auto wants = [this] {
     return zone_.Ask(
