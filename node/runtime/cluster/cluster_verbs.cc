@@ -32,6 +32,11 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
   facts.cluster_id = parts_.store.identity().cluster_id;
   facts.self = parts_.self;
   facts.nodes = Members();
+  // Whoever waits here for a removal goes on to commands that call all connected nodes.
+  const auto has_left = [&facts](NodeId peer) {
+    return std::ranges::count(facts.nodes, peer) == 0;
+  };
+  if (std::ranges::any_of(parts_.room.peers(), has_left)) UpdateConnections();
   facts.address_of = [this](NodeId node) { return parts_.room.AddressOf(node); };
   facts.own = parts_.cluster.MakeBeat();
   facts.own.set_admin_port(parts_.admin_port);
