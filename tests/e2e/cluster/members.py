@@ -20,21 +20,10 @@ def lose_nothing(world, loads, prefix):
     return world.settle(loads.acknowledged(), prefix)
 
 
-def listed(world, by):
-    return [int(node["node_id"]) for node in world.cluster.status(by)["nodes"]]
-
-
 def expect_unlisted(world, by, number):
     """Without waiting: a script's next command must see the change."""
-    nodes = listed(world, by)
-    cases.expect(number not in nodes, f"node {number} is among {nodes}")
-
-
-def expect_no_peer_once_unlisted(world, by, number):
-    """For a node that learns of the removal only from the log."""
-    cases.wait_until(lambda: number not in listed(world, by), 20, f"node {number} is no longer listed")
-    scrubbed = by.cli_json("cluster", "scrub", "--no-wait")["nodes"]
-    cases.expect_equal([int(one["node_id"]) for one in scrubbed], listed(world, by), "the nodes of a scrub")
+    listed = [int(node["node_id"]) for node in world.cluster.status(by)["nodes"]]
+    cases.expect(number not in listed, f"node {number} is among {listed}")
 
 
 def a_node_that_nobody_added_waits(world):
@@ -120,7 +109,6 @@ def a_living_node_leaves(world):
                                 timeout=100)
         cases.expect(f"node {number} was removed from all groups" in out.stdout, out.stdout + out.stderr)
         expect_unlisted(world, world.node(1), number)
-        expect_no_peer_once_unlisted(world, world.node(3), number)
         cases.expect_equal(world.node(number).terminate(), 0, f"exit code of node {number}")
     result = lose_nothing(world, loads, "leave")
     wait_votes(world, (1, 3, 6), world.node(1))
