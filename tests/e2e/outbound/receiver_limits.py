@@ -31,7 +31,8 @@ def described(name, domains=1, dot=0.1, **fields):
     return Receiver(name, 100, [Domain(one, (f"mx.{one}",)) for one in names], 0.005, (dot, 2 * dot), **fields)
 
 
-SLOW = described("slow", dot=0.3)
+# A node uses other addresses only after two seconds of backlog, so the backlog must last much longer.
+SLOW = described("slow", dot=1.0)
 HOSTER = described("hoster", 100, addresses=2, connections=Limit(5, "greeting", "421 4.3.2 Alle Leitungen sind belegt"))
 PACED = described("paced", rate=Limit(3, "MAIL", "451 4.7.1 Rate limit exceeded for {ip}, try again later"))
 BRIEF = described("brief", dot=0.05, messages=Limit(3, "MAIL", "421 4.7.0 Das war genug, auf Wiedersehen"))
