@@ -64,12 +64,14 @@ def through_a_kill(node, sink):
     load = sink.directory / "kill.txt"
     arguments = ("--messages", "3000", "--connections", "8", "--rate", "600", "--patience", "60s", "--tries", "20")
     with holdfast_bench.LoadInBackground([node.smtp_port], load, *arguments) as running:
-        # Not before mail is on its way out, so that the kill finds attempts under way too.
+        # Not before mail is on its way out, so that the kill finds attempts under way too. The sink always defers the
+        # same recipients, and after about 80 the node slows down for longer than this load lasts.
         before = sink.arrived()
-        cases.wait_until(lambda: sink.arrived() > before + 200, 60, "200 recipients arrived")
+        cases.wait_until(lambda: sink.arrived() > before + 50, 60, "50 recipients arrived", poll=0.01)
         node.kill()
-        expect(running.poll() is None, "the load had ended before the kill")
+        was_running = running.poll() is None
         node.start()
+        expect(was_running, "the load had ended before the kill")
         report = running.wait(LOAD_SECONDS)
     harness.wait_empty([node])
     result = holdfast_bench.account([load], [sink.record], clean=True)
