@@ -19,15 +19,15 @@ from disks import DESTINATION, DISK_BYTES, MESSAGE_BYTES, RESERVE_BYTES, QuickSi
 CONNECTIONS = 8
 AGAIN_SECONDS = 60.0  # The promise.
 DELIVERY_SECONDS = 120.0
-# Of what the disk took the first time: how much of it lies there twice when the node has to refuse, in the log and in
-# tables, is a matter of moments.
-AGAIN_PART = 0.5
+FIRST_MESSAGES = (DISK_BYTES - RESERVE_BYTES) * 2 // 3 // MESSAGE_BYTES
+AGAIN_PART = 0.75  # Of what the disk took the first time.
+
+numbers = itertools.count()
 
 
-def fill(node: harness.Node) -> int:
-    """Sends until the node has no room. Returns how many messages it took."""
+def send_until_refused(node: harness.Node) -> int:
+    """Returns how many messages the node took."""
     taken = 0
-    numbers = itertools.count()
     refusals: list[str] = []
 
     async def client():
@@ -41,6 +41,7 @@ def fill(node: harness.Node) -> int:
                 break
             taken += 1
         await connection.quit()
+        await connection.close()
 
     async def clients():
         await asyncio.gather(*(client() for _ in range(CONNECTIONS)))
@@ -54,9 +55,24 @@ def takes_mail(node: harness.Node) -> bool:
     return node.http("/readyz")[0] == 200
 
 
+def fill(node: harness.Node, least: int) -> int:
+    """Sends until the node refuses mail after at least `least` messages. Returns how many it took.
+
+    A message counts twice until it is flushed, so the first 452 shows only how far the flush is behind the clients.
+    They retry, as SMTP clients do.
+    """
+    taken = 0
+
+    def takes_more() -> int:
+        return send_until_refused(node) if takes_mail(node) else 0
+
+    while taken < least:
+        taken += cases.expect_within(takes_more, AGAIN_SECONDS, f"room for {least} messages; the node took {taken}")
+    return taken
+
+
 def room_returns(node: harness.Node, kind: str, port: int) -> str:
-    first = fill(node)
-    cases.expect(first * MESSAGE_BYTES > DISK_BYTES // 8, f"only {first} messages were taken")
+    first = fill(node, FIRST_MESSAGES)
     used = shutil.disk_usage(node.data).used
     with QuickSink(port) as sink:
         node.cli("queue", "retry", "--destination", DESTINATION)
@@ -65,8 +81,7 @@ def room_returns(node: harness.Node, kind: str, port: int) -> str:
     cases.expect_within(lambda: takes_mail(node), AGAIN_SECONDS, lambda: f"room: {node.http('/readyz')}")
     left = cases.expect_within(lambda: (now := shutil.disk_usage(node.data).used) < used // 4 and now, AGAIN_SECONDS,
                                lambda: f"space: {shutil.disk_usage(node.data).used} of {used} bytes still used")
-    again = fill(node)
-    cases.expect(again >= AGAIN_PART * first, f"{first} messages at first, then only {again}")
+    again = fill(node, int(AGAIN_PART * first))
     cases.expect_equal(node.starts, 1, "starts")
     cases.expect("no_space" not in node.log_text(), "the disk was full")
     return (f"{kind}: {first} messages, {used / (first * MESSAGE_BYTES):.2f} times their bytes used; "
