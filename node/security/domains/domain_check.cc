@@ -90,7 +90,11 @@ std::vector<Outgoing> OutgoingOf(const ClusterIdentity& identity) {
   if (!all.empty()) return all;
   for (const RelayNode& node : identity.nodes) {
     for (const smtp::IpAddress& address : node.addresses) {
-      if (IsReachable(address)) all.push_back({address, {node.name}});
+      if (!IsReachable(address)) continue;
+      // Nodes can share an address, for example while one replaces the other.
+      auto known = std::ranges::find(all, address, &Outgoing::address);
+      if (known == all.end()) known = all.insert(known, {address, {}});
+      known->names.push_back(node.name);
     }
   }
   return all;
@@ -617,7 +621,9 @@ std::vector<Finding> CheckNodes(ClusterIdentity identity, smtp::DnsNotes& dns) {
   std::map<std::string, std::vector<smtp::IpAddress>> by_name;
   for (const Outgoing& one : OutgoingOf(identity)) {
     findings.push_back(PtrOf(one, dns));
-    for (const std::string& name : one.names) by_name[name].push_back(one.address);
+    for (const std::string& name : one.names) {
+      if (std::ranges::count(by_name[name], one.address) == 0) by_name[name].push_back(one.address);
+    }
   }
   for (const PooledAddress& one : identity.pooled) {
     if (IsReachable(one.address)) findings.push_back(PtrOfPooled(one, dns));

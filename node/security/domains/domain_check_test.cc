@@ -410,6 +410,17 @@ TEST_F(DomainCheckTest, ANodeWithoutAHeartbeatHasNoEhloFinding) {
   EXPECT_EQ(Say("EHLO"), "ok: relay1.example.com passes SPF, which applies to bounces");
 }
 
+TEST_F(DomainCheckTest, AnAddressOfTwoNodesIsReportedOnce) {
+  identities_.nodes.push_back({3, "relay1.example.com", {Ip("192.0.2.1")}, {}});
+  EXPECT_EQ(Say("SPF"), "fail: no record that authorizes 192.0.2.1, 192.0.2.2");
+  EXPECT_EQ(std::ranges::count(Findings(), "PTR", &Finding::subject), 2);
+  zone_.Remove("relay1.example.com");
+  const std::vector<Finding> findings = Findings();
+  const auto ehlo = std::ranges::find(findings, "EHLO", &Finding::subject);
+  ASSERT_NE(ehlo, findings.end());
+  EXPECT_EQ(ehlo->publish.at(0).value, "v=spf1 ip4:192.0.2.1 -all");
+}
+
 TEST_F(DomainCheckTest, MtaStsPoliciesListUsWhereWeAreTheMx) {
   const auto wants = [this] {
     return zone_.Ask(
