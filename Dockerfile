@@ -44,7 +44,7 @@ RUN groupadd --gid 10025 holdfast \
 
 LABEL org.opencontainers.image.title="Holdfast" \
       org.opencontainers.image.description="Highly available SMTP relay" \
-      org.opencontainers.image.version="0.7.0"
+      org.opencontainers.image.version="0.8.0~dev"
 
 # There is no VOLUME instruction: an anonymous volume would pass the entry point's check, and be lost with the container.
 USER 10025:10025

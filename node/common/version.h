@@ -5,6 +5,6 @@
 
 namespace holdfast::node {
 
-inline constexpr char kVersion[] = "0.7.0";
+inline constexpr char kVersion[] = "0.8.0~dev";
 
 }  // namespace holdfast::node

@@ -2,7 +2,7 @@
 name: holdfast
 
 x-container: &container
-  image: ${HOLDFAST_IMAGE:-localhost/holdfast:0.7.0}
+  image: ${HOLDFAST_IMAGE:-localhost/holdfast:0.8.0-dev}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -46,7 +46,7 @@ struct LevelRange {
 
 // Of this build. The first change of what commands, rows or messages may say after a release raises
 // `max`, and the release itself `released_max`; `min` rises when an old level is dropped.
-inline constexpr LevelRange kBuildLevels{.min = 1, .max = 7, .released_max = 7};
+inline constexpr LevelRange kBuildLevels{.min = 1, .max = 8, .released_max = 7};
 // Of a cluster that was never raised, and of one that began with a build that spoke no other.
 inline constexpr uint32_t kFirstFeatureLevel = 1;
 

@@ -37,7 +37,7 @@ RELEASES = {
     "0.4.0": Release("fe48f5afe1a9dd64139163e7966aebf8f6edec92", 4, _WITH_SENDMAIL),
     "0.5.0": Release("a841e9a444752e77ccc6a40ed6e1a80a458f9ed0", 5, _WITH_SENDMAIL),
     "0.6.0": Release("00a7c8cf75c4b554f6f0db5e80272064ddabaf67", 6, _WITH_SENDMAIL),
-    "0.7.0": Release("", 7, _WITH_SENDMAIL),
+    "0.7.0": Release("1a864ed3362784143cd75b0ca63dc7e0a2ba3faa", 7, _WITH_SENDMAIL),
 }
 # Those from which a cluster can be upgraded to the working tree.
 EARLIER = [name for name, release in RELEASES.items() if release.commit]

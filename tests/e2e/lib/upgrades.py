@@ -11,8 +11,9 @@ LEVEL_3 = "node/holdfastd_level3"  # Levels 1 to 3, like release 0.3.0.
 LEVEL_4 = "node/holdfastd_level4"  # Levels 1 to 4, like release 0.4.0.
 LEVEL_5 = "node/holdfastd_level5"  # Levels 1 to 5, like release 0.5.0.
 LEVEL_6 = "node/holdfastd_level6"  # Levels 1 to 6, like release 0.6.0.
+LEVEL_7 = "node/holdfastd_level7"  # Levels 1 to 7, like release 0.7.0.
 TODAY = "node/holdfastd"
-LEVELS = {OLD: 1, PREVIOUS: 2, LEVEL_3: 3, LEVEL_4: 4, LEVEL_5: 5, LEVEL_6: 6, TODAY: harness.NEWEST_LEVEL}
+LEVELS = {OLD: 1, PREVIOUS: 2, LEVEL_3: 3, LEVEL_4: 4, LEVEL_5: 5, LEVEL_6: 6, LEVEL_7: 7, TODAY: harness.NEWEST_LEVEL}
 RELEASED_LEVEL = max(release.level for release in released.RELEASES.values())  # A higher one needs --unreleased.
 READY_SECONDS = 60
 # The least that a node accepts, so that a history segment is sealed after 4 MiB.
