@@ -168,6 +168,15 @@ class NodeReader {
       root_.Problem("data_dir", format("cannot write to `{}` for data_dir `{}`: {}", path.string(),
                                        settings_.data_dir, std::strerror(errno)));
     }
+    FitDefaultReserve(path);
+  }
+
+  // An explicit reserve is read later. A file system without a size, such as ramfs, changes nothing.
+  void FitDefaultReserve(const std::filesystem::path& path) {
+    std::error_code error;
+    const uint64_t disk_bytes = std::filesystem::space(path, error).capacity;
+    uint64_t& reserve_bytes = settings_.storage.disk_reserve_bytes;
+    if (!error && disk_bytes > 0) reserve_bytes = std::min(reserve_bytes, disk_bytes / 10);
   }
 
   // What a first start would refuse is refused before it makes anything. Later the file is ignored,

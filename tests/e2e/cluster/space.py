@@ -8,7 +8,9 @@ a limit. Both need the right to mount; without it the test fails and says so. Me
 
 import asyncio
 import itertools
+import os
 import shutil
+import smtplib
 import sys
 
 import cases
@@ -88,6 +90,25 @@ def room_returns(node: harness.Node, kind: str, port: int) -> str:
             f"{left >> 20} MiB once they had left; then {again}")
 
 
+def default_reserve_follows_the_disk(size: int) -> None:
+    port = harness.free_port()
+    options = harness.NodeOptions(routes={"*": f"[127.0.0.1]:{port}"}, defaults=True)
+    with harness.Node(options) as node, small_disk(node.data, size), QuickSink(port) as sink:
+        try:
+            node.spawn()
+            node.wait_admin_service()
+            disk = os.statvfs(node.data)
+            cases.expect_equal(int(node.status()["storage"]["disk_reserve_bytes"]),
+                               min(disk.f_blocks * disk.f_frsize // 10, 2 << 30), "the reserve")
+            cases.wait_until(node.ready, harness.READY_SECONDS, node.log_tail)
+            with smtplib.SMTP("127.0.0.1", node.smtp_port, local_hostname="client.test") as client:
+                for number in range(50):
+                    client.sendmail("a@back.test", f"b@{DESTINATION}", message(number))
+            cases.wait_until(lambda: sink.messages == 50, 60, "all mail is relayed")
+        finally:
+            node.kill()
+
+
 def main() -> int:
     counter = cases.from_arguments(__doc__)
     port = harness.free_port()  # Nobody listens there for now.
@@ -107,6 +128,9 @@ def main() -> int:
                     node.kill()
 
     counter.run("a disk full of mail takes as much again once that has left", on_a_small_disk)
+    for mebibytes in (256, 2048, 30720):
+        counter.run(f"the default reserve lets an empty disk of {mebibytes} MiB relay mail",
+                    default_reserve_follows_the_disk, mebibytes << 20)
     return counter.finish()
 
 

@@ -28,18 +28,18 @@ def run(*command: str) -> str:
 
 
 @contextlib.contextmanager
-def small_disk(place: pathlib.Path):
-    """A file system of DISK_BYTES at `place`, ours to write. Yields what it is."""
+def small_disk(place: pathlib.Path, size: int = DISK_BYTES):
+    """A file system of `size` bytes at `place`, ours to write. Yields what it is."""
     place.mkdir()
     with tempfile.TemporaryDirectory(prefix="holdfast-disk-", dir="/tmp") as folder:
         image = pathlib.Path(folder) / "disk.img"
         with open(image, "wb") as file:
-            file.truncate(DISK_BYTES)
+            file.truncate(size)
         kind = "ext4 on a loop device"
         failed = run("mkfs.ext4", "-q", "-m", "0", str(image)) or run("mount", "-o", "loop", str(image), str(place))
         if failed:
             kind = f"tmpfs ({failed})"
-            refused = run("mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES}", "tmpfs", str(place))
+            refused = run("mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", str(place))
             cases.expect(not refused, f"no small file system can be mounted here: {failed}; {refused}")
         try:
             owned = run("chown", str(os.geteuid()), str(place))
