@@ -13,6 +13,7 @@
 #include "smtp/compose/mustache.h"
 #include "smtp/compose/variables.h"
 #include "smtp/compose/wire.h"
+#include "smtp/mime/address_fields.h"
 #include "smtp/mime/trace_header.h"
 #include "smtp/protocol/address.h"
 
@@ -231,6 +232,7 @@ class DraftCompiler {
 
   absl::Status AddOwnField(const DraftField& field) {
     HOLDFAST_RETURN_IF_ERROR(Annotate(CheckFieldName(field.name), "headers"));
+    if (IsBlindCopyField(field.name)) return absl::OkStatus();
     const std::string member = format("headers/{}", field.name);
     const std::string lower = ToLowerAscii(field.name);
     if (options_ != nullptr &&
@@ -377,6 +379,7 @@ class MessageRenderer {
     }
     for (const Member& own : own_fields_) {
       HOLDFAST_RETURN_IF_ERROR(Annotate(CheckFieldName(own.name), "headers"));
+      if (IsBlindCopyField(own.name)) continue;
       HOLDFAST_RETURN_IF_ERROR(Annotate(AppendOwnField(own, out), format("headers/{}", own.name)));
     }
     return absl::OkStatus();

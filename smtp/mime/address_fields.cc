@@ -110,4 +110,8 @@ std::set<std::string> NamesSignedBy(const HeaderField& field) {
   return names;
 }
 
+bool IsBlindCopyField(std::string_view name) {
+  return EqualsIgnoreCase(name, "Bcc") || EqualsIgnoreCase(name, "Resent-Bcc");
+}
+
 }  // namespace holdfast::smtp

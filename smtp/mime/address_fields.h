@@ -61,4 +61,7 @@ std::optional<std::string> QualifiedValue(const HeaderField& field, std::string_
 // fields.
 std::set<std::string> NamesSignedBy(const HeaderField& field);
 
+// Bcc or Resent-Bcc, whose addresses the other recipients must not read (RFC 5322 3.6.3).
+bool IsBlindCopyField(std::string_view name);
+
 }  // namespace holdfast::smtp

@@ -135,6 +135,7 @@ constexpr std::string_view kControlFieldPatterns[] = {
     "x-mc-*",       "x-mj-*",      "x-mailjet-*", "x-ses-*",    "x-listmonk-campaign"};
 
 bool RemovesField(const HeaderEdits& edits, std::string_view name) {
+  if (edits.removes_blind_copies && IsBlindCopyField(name)) return true;
   return std::ranges::any_of(edits.removed, [name](const std::string& removed) {
     return MatchesFieldName(removed, name) &&
            std::ranges::none_of(kControlFieldPatterns, [&](std::string_view control) {

@@ -47,10 +47,11 @@ struct HeaderEdits {
   RewriteLookup rewrite_of = nullptr;
   // For names without a domain, except in a field that stays signed. Empty: they stay.
   std::string bare_name_domain = {};
+  bool removes_blind_copies = false;
 
   bool empty() const {
     return from.empty() && removed.empty() && added.empty() && !rewrite_of &&
-           bare_name_domain.empty();
+           bare_name_domain.empty() && !removes_blind_copies;
   }
   const AddressRewrite* Find(const AddressField& field, const Path& address) const {
     return rewrite_of ? rewrite_of(field, address) : nullptr;

@@ -134,6 +134,7 @@ MailDecision RelayRules::OnMail(const ClientFacts& client, const MailCommand& co
   MailDecision decision;
   decision.trusted = IsTrusted(client);
   decision.add_missing_fields = decision.trusted;
+  decision.header.removes_blind_copies = decision.trusted;
   if (decision.trusted)
     decision.header.bare_name_domain =
         IsAscii(mail_domain_) ? mail_domain_ : ConfiguredKey(mail_domain_);

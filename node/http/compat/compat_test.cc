@@ -51,16 +51,17 @@ TEST(MailgunTest, StoresOnlyTheValuesThatTheMessageUses) {
   EXPECT_EQ(mailing->recipients(0).metadata(), R"({"who":"Berg"})");
 }
 
-TEST(MailgunTest, TakesOptionsAndBccOutOfAFinishedMessage) {
+TEST(MailgunTest, TakesOptionsOutOfAFinishedMessage) {
   const auto read = [](std::string mime) {
     return ReadMailgunForm({{"to", "a@p.example"}, {"message", std::move(mime)}}, true);
   };
   const auto message = MessageOf(
       read(
-          "X-Mailgun-Tag: t\r\nFrom: n@shop.example\r\nBcc:\r\n b@p.example\r\n"
+          "X-Mailgun-Tag: t\r\nFrom: n@shop.example\r\nCc:\r\n b@p.example\r\n"
           "X-Mailgun-Variables: {\"a\":\r\n 1}\r\nX-Mailgun-Drop-Message: yes\r\n\r\nBcc: text\r\n")
           .value());
-  EXPECT_EQ(message.value().content, "From: n@shop.example\r\n\r\nBcc: text\r\n");
+  EXPECT_EQ(message.value().content,
+            "From: n@shop.example\r\nCc:\r\n b@p.example\r\n\r\nBcc: text\r\n");
   EXPECT_EQ(message->tags, std::vector<std::string>{"t"});
   EXPECT_EQ(message->metadata, R"({"a":"1"})");
   EXPECT_TRUE(message->dry_run);

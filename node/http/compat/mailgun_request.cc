@@ -251,7 +251,7 @@ class MailgunFormReader {
     return mail_.UseTemplate(stored);
   }
 
-  // Removes Bcc and the options from the header section, and leaves all other bytes.
+  // Removes the options from the header section, and leaves all other bytes.
   absl::Status AddMime(std::string_view mime) {
     const size_t end = std::min(mime.find("\n\r\n"), mime.find("\n\n"));
     std::string_view header = end == std::string_view::npos ? mime : mime.substr(0, end + 1);
@@ -263,7 +263,7 @@ class MailgunFormReader {
       if (!field) header = {};
       if (field && IsOptionField(field->name)) {
         HOLDFAST_RETURN_IF_ERROR(AddOptionField(field->name, field->text));
-      } else if (!field || !smtp::EqualsIgnoreCase(field->name, "Bcc")) {
+      } else {
         kept += before.substr(0, before.size() - header.size());
       }
     }

@@ -71,6 +71,7 @@ void ApplyMessageRules(const PolicySettings& policy, const smtp::ClientFacts& cl
   decision->rules = NamesOf(actions.rules);
   decision->sender = std::move(actions.sender);
   actions.header.bare_name_domain = std::move(decision->header.bare_name_domain);
+  actions.header.removes_blind_copies = decision->header.removes_blind_copies;
   decision->header = std::move(actions.header);
   decision->hides_client = actions.hides_client;
 }

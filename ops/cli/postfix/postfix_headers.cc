@@ -3,9 +3,11 @@
 #include <absl/strings/str_replace.h>
 
 #include <algorithm>
+#include <set>
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "smtp/mime/address_fields.h"
 #include "smtp/mime/address_list.h"
 
 namespace holdfast::cli {
@@ -164,7 +166,12 @@ void ConvertPostfixDroppedHeaders(const PostfixContext& context, bool has_incomi
   const PostfixEntry at = context.settings.At("message_drop_headers");
   context.Take(at.name);
   std::string names;
+  std::set<std::string> blind_copies;
   for (const std::string& name : SplitPostfixList(context.settings.Value(at.name))) {
+    if (smtp::IsBlindCopyField(name)) {
+      blind_copies.insert(LowerAscii(name));
+      continue;
+    }
     const std::string alone =
         format("rules {{ name: \"a\" remove_headers: {} }}", PostfixQuoted(name));
     if (!node::ReadPolicy(alone).ok()) {
@@ -173,9 +180,11 @@ void ConvertPostfixDroppedHeaders(const PostfixContext& context, bool has_incomi
     }
     names += (names.empty() ? "" : ", ") + PostfixQuoted(name);
   }
-  if (names.empty()) return;
-  rules->Add(at, format("  remove_headers: [{}]\n", names));
-  if (has_incoming) context.notes.Differs(at, kPostfixOnlyOwnClients);
+  if (blind_copies.size() < 2)
+    context.notes.Differs(at, "Bcc and Resent-Bcc are always removed from your own clients' mail");
+  if (!names.empty()) rules->Add(at, format("  remove_headers: [{}]\n", names));
+  if (has_incoming && !(names.empty() && blind_copies.empty()))
+    context.notes.Differs(at, kPostfixOnlyOwnClients);
 }
 
 }  // namespace holdfast::cli

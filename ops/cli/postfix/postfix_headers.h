@@ -26,7 +26,7 @@ std::optional<PostfixNewFrom> ConvertPostfixHeaderChecks(const PostfixContext& c
                                                          const std::vector<PostfixServer>& servers,
                                                          bool has_incoming,
                                                          PostfixMailRules* rules);
-// Converts message_drop_headers, which removes Bcc by default.
+// Converts message_drop_headers. Bcc and Resent-Bcc need no rule.
 void ConvertPostfixDroppedHeaders(const PostfixContext& context, bool has_incoming,
                                   PostfixMailRules* rules);
 

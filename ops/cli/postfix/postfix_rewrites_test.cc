@@ -57,7 +57,7 @@ TEST(PostfixRewritesTest, WhatIsEqualHasNoNote) {
             "sender: \"=?utf-8?Q?B=C3=BCro?= <a@"},
            {"header_checks = pcre:/t", "/^From:/ REPLACE From: a@x.example (Alerts)", "\"Alerts"},
            {"header_checks = pcre:/t", "/^From:/ REPLACE From: Berg, Bo <a@x.example>", "Berg, Bo"},
-           {"", "", "remove_headers: [\"bcc\", "}}) {
+           {"", "", "remove_headers: [\"content-length\", \"return-path\"]"}}) {
     const PostfixImport result = ImportRelay(row.main, row.table);
     EXPECT_NE(result.policy.find(row.expected), std::string::npos) << result.policy;
     EXPECT_EQ(NotPossibleLines(result), "") << row.main;
@@ -87,6 +87,7 @@ TEST(PostfixRewritesTest, EachDifferenceIsNamed) {
            {"header_checks = pcre:/t\nreceive_override_options = no_header_body_checks",
             "/^X-A:/ IGNORE", "despite no_header_body_checks"},
            {"message_drop_headers = bcc date", "", "a rule cannot remove date"},
+           {"message_drop_headers =", "", "Bcc and Resent-Bcc are always removed"},
            {"mydestination = localhost", "", "also count as local"},
            {"compatibility_level = 0", "", "no domain is appended"}}) {
     const std::string lines = NotPossibleLines(ImportRelay(row.main, row.table));

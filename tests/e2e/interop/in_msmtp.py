@@ -35,7 +35,7 @@ def server_info(node, _sink):
 
 def run(counter, node, sink):
     for name, identity, content in samples.all_samples():
-        if name in ("plain", "dots", "eight-bit", "blank-lines", "bcc-kept"):
+        if name in ("plain", "dots", "eight-bit", "blank-lines"):
             counter.run(f"in: msmtp, {name}", send_sample, node, sink, identity, content)
     counter.run("in: msmtp, neither Date nor Message-ID", device_without_date, node, sink)
     counter.run("in: msmtp reads the capabilities", server_info, node, sink)

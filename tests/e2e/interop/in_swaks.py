@@ -40,7 +40,7 @@ def dropped_in_data(node, sink):
 
 def run(counter, node, sink):
     for name, identity, content in samples.all_samples():
-        if name in ("plain", "dots", "eight-bit", "long-line", "bcc-kept", "trailing-blanks"):
+        if name in ("plain", "dots", "eight-bit", "long-line", "trailing-blanks"):
             counter.run(f"in: swaks, {name}", send_sample, node, sink, identity, content)
     counter.run("in: swaks, pipelined to three recipients", pipelined, node, sink)
     counter.run("in: swaks, gone in DATA", dropped_in_data, node, sink)

@@ -27,6 +27,7 @@ from postfix_address_draws import HOSTNAME, Draw, Message
 OLD_PORT, NEW_PORT, SECONDS = 2525, 2526, 60
 POSTMASTER = "ops@corp.test"
 AMBIGUOUS = "an ambiguous address field"
+BLIND_COPIES = "Bcc and Resent-Bcc are always removed"
 MAIL, RCPT, REFUSED = "MAIL FROM", "RCPT TO", "refused"
 
 Mailboxes = list[tuple[str, str]]  # Display names and addresses.
@@ -99,6 +100,8 @@ def judge(part: str, sent: Parts, old: Parts, new: Parts, report: str, copies_by
     """Returns "" for a difference that the report does not name."""
     if old.get(part) == new.get(part):
         return "equal and unchanged" if old[part] == sent.get(part) else "equal and changed"
+    if part == "Bcc" and part not in new and BLIND_COPIES in report:
+        return BLIND_COPIES
     if part == REFUSED or not all(part in one for one in (sent, old, new)):
         return ""
     if part == RCPT:

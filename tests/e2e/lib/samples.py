@@ -28,7 +28,6 @@ def all_samples():
     yield sample("trailing-blanks", HEAD, b"blanks   \r\ntab\t\r\n   \r\n")
     yield sample("long-line", HEAD, b"x" * 998 + b"\r\n." + b"y" * 997 + b"\r\n")
     yield sample("eight-bit", HEAD, b"gr\xc3\xbc\xc3\x9fe \xe4\xf6\xfc \xff\xfe\r\n")
-    yield sample("bcc-kept", HEAD + "Bcc: <hidden@one.test>\r\n", b"text\r\n")
     yield sample("folded", HEAD + "X-Folded: one\r\n\ttwo\r\n   three\r\nx-CaSe:  kept \r\n", b"text\r\n")
     yield sample("no-header", None, b"only a body\r\n")
     yield sample("large", HEAD, (b"0123456789abcdef" * 4 + b"\r\n") * 40_000)
