@@ -49,8 +49,8 @@ class SessionCheckSource {
  public:
   virtual ~SessionCheckSource() = default;
 
-  // Called once per connection, on its io context (`executor`), before the greeting. Must not
-  // block. Null: this session needs no check, and costs nothing more.
+  // Called on the connection's io context (`executor`), before the greeting. Must not block. Null:
+  // this session needs no check now. A chain of checks then calls it again at each MAIL.
   virtual std::unique_ptr<SessionCheck> Open(const ClientFacts& client, bool trusted,
                                              const asio::any_io_executor& executor) = 0;
 

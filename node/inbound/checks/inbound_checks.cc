@@ -16,7 +16,7 @@ constexpr absl::Duration kTracedNameTimeout = absl::Seconds(2);
 constexpr absl::Duration kOwnTracedNameTimeout = absl::Milliseconds(500);
 
 struct ChainLink {
-  InboundChecks::Position position;
+  size_t position;
   std::unique_ptr<smtp::SessionCheck> check;
   bool needs_client_name;
 };
@@ -25,19 +25,46 @@ struct ChainLink {
 
 class InboundChecks::Chain final : public smtp::SessionCheck {
  public:
-  // `name` is null if the client's address is unknown.
-  Chain(std::vector<ChainLink> links, ClientNames::Lookup name)
-      : links_(std::move(links)), name_(std::move(name)) {}
+  Chain(InboundChecks& checks, boost::asio::any_io_executor executor)
+      : checks_(checks), executor_(std::move(executor)) {}
 
-  bool has_links() const { return !links_.empty(); }
+  // Adds the checks that the session needs by now. Only between transactions.
+  void OpenMissing(const smtp::ClientFacts& client, bool trusted) {
+    is_complete_ = checks_.ready();
+    if (!is_complete_) return;
+    for (size_t position = 0; position < kPositions; ++position) {
+      smtp::SessionCheckSource* const source = checks_.sources_[position];
+      const auto place = std::ranges::lower_bound(links_, position, {}, &ChainLink::position);
+      if (source == nullptr || (place != links_.end() && place->position == position)) continue;
+      std::unique_ptr<smtp::SessionCheck> check = source->Open(client, trusted, executor_);
+      if (check == nullptr) continue;
+      const bool needs_name = source->NeedsClientName() && !client.unnamed;
+      if (needs_name && std::ranges::none_of(links_, &ChainLink::needs_client_name))
+        name_ = checks_.names_->Ask(client.address, kClientNameTimeout, executor_);
+      links_.insert(place, {position, std::move(check), needs_name});
+    }
+    if (name_ != nullptr || client.unnamed) return;
+    const bool is_own = trusted || !client.roles.mx;
+    name_ = checks_.names_->RecallOrAsk(
+        client.address, is_own ? kOwnTracedNameTimeout : kTracedNameTimeout, executor_);
+  }
 
   bool Wants(const smtp::CheckQuestion& question) override {
+    if (question.stage == smtp::CheckStage::kMail) {
+      OpenMissing(question.client, question.trusted);
+      if (!is_complete_) return true;
+    }
     if (LacksName(question)) return true;
     return std::any_of(links_.begin(), links_.end(),
                        [&question](const ChainLink& link) { return IsFor(link, question); });
   }
 
   boost::asio::awaitable<void> Check(smtp::CheckQuestion& question) override {
+    if (!is_complete_) {
+      question.reply = smtp::Reply(451, {4, 3, 2}, smtp::RefusalReason::kNotReady,
+                                   "Not ready yet: the policy is not known");
+      co_return;
+    }
     if (LacksName(question)) {
       co_await name_->Wait();
       SetName(*name_->value(), question);
@@ -101,46 +128,12 @@ class InboundChecks::Chain final : public smtp::SessionCheck {
     }
   }
 
-  const std::vector<ChainLink> links_;
-  const ClientNames::Lookup name_;
-  bool cancelled_ = false;
-};
-
-// For a client that connected before the node knew which checks there are. The admission policy
-// refuses MAIL until then, so the first MAIL that arrives here can tell.
-class InboundChecks::EarlySession final : public smtp::SessionCheck {
- public:
-  EarlySession(InboundChecks& checks, boost::asio::any_io_executor executor)
-      : checks_(checks), executor_(std::move(executor)) {}
-
-  bool Wants(const smtp::CheckQuestion& question) override {
-    return question.stage == smtp::CheckStage::kMail ||
-           (chain_ != nullptr && chain_->Wants(question));
-  }
-
-  boost::asio::awaitable<void> Check(smtp::CheckQuestion& question) override {
-    if (question.stage != smtp::CheckStage::kMail) {
-      co_await chain_->Check(question);
-    } else if (!checks_.ready()) {
-      question.reply = smtp::Reply(451, {4, 3, 2}, smtp::RefusalReason::kNotReady,
-                                   "Not ready yet: the policy is not known");
-    } else {
-      chain_ = checks_.OpenChain(question.client, question.trusted, executor_);
-      if (!chain_->has_links()) co_return;
-      chain_.reset();
-      question.reply = smtp::Reply(421, {4, 3, 2}, smtp::RefusalReason::kNotReady,
-                                   "This connection was opened during startup; connect again");
-    }
-  }
-
-  void Cancel() override {
-    if (chain_ != nullptr) chain_->Cancel();
-  }
-
- private:
   InboundChecks& checks_;
   const boost::asio::any_io_executor executor_;
-  std::unique_ptr<Chain> chain_;  // Without links: it only supplies the client's name.
+  std::vector<ChainLink> links_;  // By position.
+  ClientNames::Lookup name_;      // Null if the client's address is unknown.
+  bool is_complete_ = false;      // The node knew its checks when it last looked for missing ones.
+  bool cancelled_ = false;
 };
 
 void InboundChecks::Start(ClientNames* names, std::function<bool()> policy_known) {
@@ -151,31 +144,9 @@ void InboundChecks::Start(ClientNames* names, std::function<bool()> policy_known
 
 std::unique_ptr<smtp::SessionCheck> InboundChecks::Open(
     const smtp::ClientFacts& client, bool trusted, const boost::asio::any_io_executor& executor) {
-  if (!ready()) return std::make_unique<EarlySession>(*this, executor);
-  return OpenChain(client, trusted, executor);
-}
-
-std::unique_ptr<InboundChecks::Chain> InboundChecks::OpenChain(
-    const smtp::ClientFacts& client, bool trusted, const boost::asio::any_io_executor& executor) {
-  std::vector<ChainLink> links;
-  ClientNames::Lookup name;
-  for (size_t position = 0; position < kPositions; ++position) {
-    smtp::SessionCheckSource* const source = sources_[position];
-    if (source == nullptr) continue;
-    std::unique_ptr<smtp::SessionCheck> check = source->Open(client, trusted, executor);
-    if (check == nullptr) continue;
-    const bool needs_name = source->NeedsClientName() && !client.unnamed;
-    if (needs_name && name == nullptr) {
-      name = names_->Ask(client.address, kClientNameTimeout, executor);
-    }
-    links.push_back({static_cast<Position>(position), std::move(check), needs_name});
-  }
-  if (name == nullptr && !client.unnamed) {
-    const bool is_own = trusted || !client.roles.mx;
-    name = names_->RecallOrAsk(client.address, is_own ? kOwnTracedNameTimeout : kTracedNameTimeout,
-                               executor);
-  }
-  return std::make_unique<Chain>(std::move(links), std::move(name));
+  auto chain = std::make_unique<Chain>(*this, executor);
+  chain->OpenMissing(client, trusted);
+  return chain;
 }
 
 }  // namespace holdfast::node

@@ -1,7 +1,8 @@
 // node/inbound/checks/inbound_checks.h
 // InboundChecks is the node's chain of checks on incoming SMTP sessions. Each feature registers a
 // smtp::SessionCheckSource at its position. After the admission policy, a question goes to the
-// checks in the order of Position, until one of them replies.
+// checks in the order of Position, until one of them replies. A source that has opened no check is
+// asked again at each MAIL, so a new policy also applies to connections that are already open.
 //
 // A recipient that is still `relay_denied` after kRecipients is refused there, so later checks see
 // only recipients that would be accepted.
@@ -44,8 +45,7 @@ class InboundChecks final : public smtp::SessionCheckSource {
 
   // Before Start().
   void Set(Position position, smtp::SessionCheckSource* source) { sources_[position] = source; }
-  // All sources are set. `policy_known` is thread-safe. A client that connects before both hold,
-  // and whose session turns out to need a check, gets 421 at MAIL: it must not bypass the check.
+  // All sources are set. `policy_known` is thread-safe. Until both hold, MAIL gets 451.
   void Start(ClientNames* names, std::function<bool()> policy_known);
 
   std::unique_ptr<smtp::SessionCheck> Open(const smtp::ClientFacts& client, bool trusted,
@@ -55,10 +55,6 @@ class InboundChecks final : public smtp::SessionCheckSource {
 
  private:
   class Chain;
-  class EarlySession;
-
-  std::unique_ptr<Chain> OpenChain(const smtp::ClientFacts& client, bool trusted,
-                                   const boost::asio::any_io_executor& executor);
 
   std::array<smtp::SessionCheckSource*, kPositions> sources_ = {};
   ClientNames* names_ = nullptr;

@@ -59,6 +59,7 @@ class InboundChecksTest : public ::testing::Test {
     CheckQuestion question;
     question.stage = stage;
     question.relay_denied = relay_denied;
+    if (!check.Wants(question)) return question;
     boost::asio::co_spawn(io_, check.Check(question),
                           [](const std::exception_ptr& failure) { EXPECT_FALSE(failure); });
     io_.restart();
@@ -124,9 +125,22 @@ TEST_F(InboundChecksTest, AClientThatConnectedDuringStartupCannotBypassACheck) {
   const std::unique_ptr<smtp::SessionCheck> early = Open();
   EXPECT_EQ(Ask(*early, smtp::CheckStage::kMail).reply.value().code(), 451);
   Start();
-  EXPECT_FALSE(Ask(*early, smtp::CheckStage::kMail).reply);
-  filters_.action = [](CheckQuestion&) {};
-  EXPECT_EQ(Ask(*early, smtp::CheckStage::kMail).reply.value().code(), 421);
+  filters_.action = [](CheckQuestion& question) { question.decided_by = "filter"; };
+  const CheckQuestion answered = Ask(*early, smtp::CheckStage::kMail);
+  EXPECT_FALSE(answered.reply);
+  EXPECT_EQ(answered.decided_by, "filter");
+}
+
+TEST_F(InboundChecksTest, ANewCheckJoinsAnOpenSessionAtItsNextMail) {
+  recipients_.action = [](CheckQuestion& question) { question.decided_by += "r"; };
+  Start();
+  const std::unique_ptr<smtp::SessionCheck> chain = Open();
+  EXPECT_EQ(Ask(*chain, smtp::CheckStage::kMail).decided_by, "r");
+  filters_.action = [](CheckQuestion& question) { question.decided_by += "f"; };
+  blocklists_.action = [](CheckQuestion& question) { question.decided_by += "b"; };
+  EXPECT_EQ(Ask(*chain, smtp::CheckStage::kRcpt).decided_by, "r");
+  EXPECT_EQ(Ask(*chain, smtp::CheckStage::kMail).decided_by, "brf");
+  EXPECT_EQ(Ask(*chain, smtp::CheckStage::kMail).decided_by, "brf");
 }
 
 TEST_F(InboundChecksTest, WithoutAResolverTheClientNameIsATemporaryFailure) {
