@@ -154,7 +154,9 @@ def holdfast_cc_fuzzer(name, corpus, untrusted = False, deps = [], **kwargs):
         size = "small",
         args = [native.package_name() + "/corpus/" + name],
         data = corpus,
-        tags = tier_tags(name, "ci"),
+        # See of_administration in ops/lib/runner/test_tiers.py.
+        tags = tier_tags(name, "ci") +
+               (["administration"] if any([dep.startswith(("//node/admin/", "//ops/cli/")) for dep in deps]) else []),
         deps = deps + ["//ops/bazel:corpus_main"],
         **kwargs
     )

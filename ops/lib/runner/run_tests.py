@@ -276,9 +276,9 @@ def make_parser() -> argparse.ArgumentParser:
     modes.add_argument("--checks", dest="mode", action="store_const", const="checks",
                        help="flake8, mypy, Biome and the documentation site")
     modes.add_argument("--extended", dest="mode", action="store_const", const="extended",
-                       help="the tier ci, all unit tests with sanitizers, and clang-tidy")
+                       help="the tier ci, most unit tests with sanitizers, and clang-tidy")
     modes.add_argument("--all", dest="mode", action="store_const", const="all",
-                       help="all that CI runs, and the tier all")
+                       help="all that CI runs, the tier all, and TSan")
     modes.add_argument("--years-ahead", type=int, choices=range(1, 51), metavar="N",
                        help="the quick tests and those of the guides, or the named ones, with a clock N years ahead")
     parser.add_argument("--only", metavar="TEXT", default="",

@@ -35,6 +35,11 @@ class Target:
         return self.has("e2e", "noasan") and not self.has("sanitized")
 
     @property
+    def of_administration(self) -> bool:
+        """Only operators reach this code. Sanitizing it takes much of a run, so CI uses the default build."""
+        return self.has("administration") or self.label.startswith(("//ops/cli", "//node/admin/", "//tests/cli:"))
+
+    @property
     def quick(self) -> bool:
         return self.tier == Tier.QUICK
 
@@ -64,13 +69,22 @@ def _is_extended(target: Target) -> bool:
 
 # Process tests mostly wait for timers, so six fit on two cores.
 QUICK = (Step("unit tests, quick process tests", "opt", 6, lambda one: one.quick),)
-EXTENDED = (
+_PROCESS_TESTS = (
     Step("process tests", "opt", 6, lambda one: _is_extended(one) and not one.heavy),
     Step("heavy process tests, simulations", "opt", 2, lambda one: _is_extended(one) and one.heavy),
+)
+EXTENDED = (
+    *_PROCESS_TESTS,
+    Step("unit tests of the administration", "opt", 3,
+         lambda one: one.of_administration and not (one.optimised_only or one.quick)),
+    Step("other unit tests, ASan and UBSan", "asan", 3, lambda one: not (one.optimised_only or one.of_administration)),
+)
+ALL = (
+    *QUICK,
+    *_PROCESS_TESTS,
     Step("unit tests and holdfastd, ASan and UBSan", "asan", 3, lambda one: not one.optimised_only),
     Step("threaded code, TSan", "tsan", 2, lambda one: one.has("tsan")),
 )
-ALL = (*QUICK, *EXTENDED)
 # For tests that were asked for by name, whatever their tier. Unit tests are first, because they name a fault best.
 NAMED = (
     Step("C++ tests", "opt", 2, lambda one: one.compiled),
