@@ -21,14 +21,18 @@ inline constexpr std::string_view kDefaultProfile = "default";
 // Like the default, but with RecipientVerification::kAskPrimary.
 inline constexpr std::string_view kBackupProfile = "backup";
 
-enum class RecipientVerification { kListOnly, kAskPrimary };
+enum class RecipientVerification {
+  kListOnly,
+  kAskPrimary,
+  kListOrPrimary,  // The former for a domain with a recipient list, the latter for any other.
+};
 
 enum class ProfileDsn { kAuthenticated, kAlways };
 
 struct DomainProfile {
   std::string name;
   bool built_in = false;
-  RecipientVerification verify = RecipientVerification::kListOnly;
+  RecipientVerification verify = RecipientVerification::kListOrPrimary;
   uint32_t unverified_per_hour_max = 1000;  // For each domain, over all nodes.
   absl::Duration verify_refresh = absl::Hours(7 * 24);
   absl::Duration verify_catch_all_interval = absl::Hours(24);

@@ -118,6 +118,7 @@ struct ForwardingSettings {
   std::string domain;  // Lower case A-labels.
   std::string secret;  // This and the next are names of secrets.
   std::vector<std::string> imported_secrets;
+  std::set<std::string> own_domains;  // "example.com", or ".example.com" for its subdomains.
 
   // Stands for any forwarded mail where only the sender's domain matters.
   std::string postmaster() const { return "postmaster@" + domain; }

@@ -282,4 +282,31 @@ std::optional<OriginalRecipient> ParseOriginalRecipient(std::string_view value, 
   return recipient;
 }
 
+std::optional<std::string> OrcptFor(std::string_view mailbox) {
+  std::string orcpt;
+  if (IsAscii(mailbox)) {
+    orcpt = "rfc822;" + EncodeXtext(mailbox);
+  } else {
+    orcpt = "utf-8;";
+    for (const char c : mailbox) {
+      if (c != ' ' && c != '+' && c != '=' && c != '\\') {
+        orcpt += c;
+        continue;
+      }
+      constexpr std::string_view kDigits = "0123456789ABCDEF";
+      const auto code = static_cast<unsigned char>(c);
+      orcpt += {'\\', 'x', '{', kDigits[code >> 4], kDigits[code & 15], '}'};
+    }
+  }
+  if (!ParseOriginalRecipient(orcpt, /*smtputf8=*/true)) return std::nullopt;
+  return orcpt;
+}
+
+std::optional<NotifySet> WithoutSuccess(std::optional<NotifySet> notify) {
+  if (!notify) return notify;
+  notify->success = false;
+  notify->never = !notify->failure && !notify->delay;
+  return notify;
+}
+
 }  // namespace holdfast::smtp

@@ -81,5 +81,9 @@ struct OriginalRecipient {
   std::string address;  // Decoded; printable ASCII, or UTF-8 for type utf-8.
 };
 std::optional<OriginalRecipient> ParseOriginalRecipient(std::string_view value, bool smtputf8);
+// The ORCPT that names `mailbox` (RFC 3461 4.2, RFC 6533 3). nullopt if it would be too long.
+std::optional<std::string> OrcptFor(std::string_view mailbox);
+// For all targets of an alias but the first, since it causes one success DSN (RFC 3461 5.2.7.3).
+std::optional<NotifySet> WithoutSuccess(std::optional<NotifySet> notify);
 
 }  // namespace holdfast::smtp

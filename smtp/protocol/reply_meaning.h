@@ -150,6 +150,9 @@ struct ReplyMeaning {
   std::string_view phrase = {};               // The alternative of the row's words that matched.
   // A permanent refusal of this one recipient suggests kNoSuchRecipient, but does not state it.
   bool doubtful = false;
+  // With a certain kContent: the reply calls the mail spam or malware, and does not merely object
+  // to its format or an attachment. A rule of the policy with that cause always does.
+  bool calls_spam = false;
 
   // Nothing less may count against a recipient at once.
   bool IsCertainly(ReplyCause wanted) const { return certain && cause == wanted; }

@@ -66,6 +66,9 @@ struct EnvelopeRecipient {
   // The first of CheckQuestion::forwarding_aliases, and whether this target is forwarded.
   std::string alias = {};
   bool is_forwarded = false;
+  // The checks at RCPT have seen this address, or an alias that leads to it. Otherwise, as after a
+  // redirect or if a filter has added it, it may still be an alias.
+  bool is_checked = false;
 };
 
 // What the rules of the relay's policy have done to a transaction.
@@ -108,6 +111,7 @@ struct Envelope {
   std::optional<absl::Time> release_at;  // No attempt is made before this time.
   bool by_http = false;
   bool ignores_opt_outs = false;
+  bool has_unsubscribe_link = false;
   std::vector<std::string> ignored_options;
 };
 
@@ -137,6 +141,7 @@ struct FinalFacts {
   std::string verdict;       // What the filters said of the content; empty: none was asked.
   std::optional<FilterOutcome> filtered;  // Set by a check, never by the session.
   std::string srs_sender;                 // Likewise, if a recipient is forwarded.
+  bool keeps_sender = false;              // Likewise: `srs_sender` only selects the route.
   std::vector<std::string> header_rules;  // The rules that matched an address in the header.
 };
 

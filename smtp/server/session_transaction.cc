@@ -31,30 +31,6 @@ size_t BytesOf(const Path& to, const std::optional<std::string>& orcpt) {
          (orcpt ? orcpt->size() : 0) + kFramingBytes;
 }
 
-// The ORCPT that names `recipient` (RFC 3461 4.2, RFC 6533 3). Absent if it would be too long.
-std::optional<std::string> OrcptFor(const Path& recipient) {
-  const std::string mailbox = recipient.mailbox();
-  std::string orcpt;
-  if (IsAscii(mailbox)) {
-    orcpt = format("rfc822;{}", EncodeXtext(mailbox));
-  } else {
-    orcpt = "utf-8;";
-    for (const char c : mailbox) {
-      const bool reserved = c == ' ' || c == '+' || c == '=' || c == '\\';
-      orcpt += reserved ? format("\\x{{{:02X}}}", static_cast<int>(c)) : std::string(1, c);
-    }
-  }
-  if (!ParseOriginalRecipient(orcpt, /*smtputf8=*/true)) return std::nullopt;
-  return orcpt;
-}
-
-std::optional<NotifySet> WithoutSuccess(std::optional<NotifySet> notify) {
-  if (!notify) return notify;
-  notify->success = false;
-  notify->never = !notify->failure && !notify->delay;
-  return notify;
-}
-
 }  // namespace
 
 void SessionCore::OnMail(std::string_view arguments) {
@@ -239,7 +215,7 @@ void SessionCore::AcceptRecipient(const RcptCommand& rcpt, const CheckQuestion* 
   if (targets.empty()) {
     targets = {rcpt_decision_.redirect ? &*rcpt_decision_.redirect : &rcpt.recipient, 1};
   } else if (!orcpt) {
-    orcpt = OrcptFor(rcpt.recipient);
+    orcpt = OrcptFor(rcpt.recipient.mailbox());
   }
   size_t bytes = transaction_->envelope_bytes;
   for (const Path& to : targets) bytes += BytesOf(to, orcpt);
@@ -263,6 +239,7 @@ void SessionCore::AcceptRecipient(const RcptCommand& rcpt, const CheckQuestion* 
     if (is_new) notify = WithoutSuccess(notify);  // RFC 3461 5.2.7.3: one success DSN for an alias.
     recipient.orcpt = orcpt;
     recipient.is_redirected = !rcpt_decision_.targets.empty();
+    recipient.is_checked = checked != nullptr && !checked->redirected;
     if (is_alias && !checked->forwarding_aliases.empty()) {
       recipient.alias = checked->forwarding_aliases.front();
       recipient.is_forwarded = checked->forwarded_domains.contains(to.domain_key);

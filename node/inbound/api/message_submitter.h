@@ -45,7 +45,8 @@ struct ApiMessage {
   std::optional<IdempotencyClaim> idempotency;
   // Only checks sender, recipients, From field and size. Nothing is queued or counted.
   bool dry_run = false;
-  bool ignores_opt_outs = false;  // As in command::Envelope.
+  bool ignores_opt_outs = false;      // As in command::Envelope.
+  bool has_unsubscribe_link = false;  // Set by Submit() if it has added one to the content.
   // What `content` was composed from, if the request asks for tracking. Submit() composes it again
   // if the message may be tracked.
   std::optional<smtp::Draft> draft;

@@ -153,6 +153,7 @@ void LocalSubmission::Begin() {
   envelope->by_http = true;
   envelope->ignored_options = message_.ignored_options;
   envelope->ignores_opt_outs = message_.ignores_opt_outs;
+  envelope->has_unsubscribe_link = message_.has_unsubscribe_link;
   if (message_.send_at > envelope->received) envelope->release_at = message_.send_at;
   absl::StatusOr<std::unique_ptr<smtp::Submission>> begun = parts_.path.BeginRequest(
       envelope, message_.idempotency ? &*message_.idempotency : nullptr, message_.queue_id);

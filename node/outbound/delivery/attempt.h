@@ -31,6 +31,7 @@ namespace holdfast::node {
 class RecentOutcomes;    // node/outbound/suppression/recent_outcomes.h
 struct RecipientTokens;  // node/outbound/suppression/recipient_tokens.h
 struct StreamAttempt;    // node/outbound/suppression/send_check.h
+struct TableAttempt;     // node/outbound/suppression/send_check.h
 struct Source;           // node/outbound/pools/source.h
 struct TemplatedMail;
 
@@ -101,6 +102,7 @@ struct AttemptTask {
   std::vector<StoredPiece> bodies;
   std::shared_ptr<const TemplatedMail> templated;  // Null: the bodies are the content itself.
   std::shared_ptr<StreamAttempt> stream;           // Null: the message is in no stream.
+  std::shared_ptr<TableAttempt> suppression;       // Null: the suppression table cannot stop it.
   std::shared_ptr<Source> source;                  // Null: it leaves from this node's address.
   // If the attempt does not begin, its mail is due again then, and other mail goes first.
   std::optional<absl::Time> postponed_until;

@@ -33,6 +33,8 @@ struct AttemptSlot {
   bool has_rate = false;        // The permits are for one transaction.
   // Reports the next hop found in DNS, and asks for its permit. Empty if that is not needed.
   std::function<void(const NextHopSite& site, std::function<void(NextHopAnswer)> done)> enter;
+  // Whether an operator has paused this host. It may be empty, and be called on any thread.
+  std::function<bool(const NextHopSite& host)> is_paused;
 
   std::string Name() const { return SlotName(place, number); }
   static std::string SlotName(const std::string& place, uint32_t number) {

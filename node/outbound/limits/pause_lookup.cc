@@ -66,7 +66,7 @@ std::shared_ptr<const queue::PausedTimes> PausedTimesOf(const PolicySnapshot& po
       pauses.AddSpans(PausedKind::kNextHop, site->address, by_node, &spans, site->port);
     }
   }
-  for (const Pause* pause : pauses.OfMailer(originator, destination))
+  for (const Pause* pause : pauses.OfMailer(originator, destination, &policy))
     pause->AddSpans(by_node, &spans);
   return spans.empty() ? nullptr : std::make_shared<const queue::PausedTimes>(std::move(spans));
 }
@@ -97,7 +97,7 @@ const Pause* PauseOf(const PolicySnapshot& policy, const NextHops& next_hops,
     }
   }
   if (originator == nullptr) return pause;
-  for (const Pause* one : pauses.OfMailer(*originator, destination)) {
+  for (const Pause* one : pauses.OfMailer(*originator, destination, &policy)) {
     if (one->Holds(now)) pause = Longer(pause, one);
   }
   return pause;

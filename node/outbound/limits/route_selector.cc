@@ -84,7 +84,7 @@ std::string RouteSelector::LaneOf(std::string_view destination,
   const RouteSettings& route = policy->RouteFor(destination, originator.sender);
   std::string name = "route " + RouteKey(route.pattern, route.sender);
   if (policy->pauses() == nullptr) return name;
-  for (const Pause* pause : policy->pauses()->OfMailer(originator, destination)) {
+  for (const Pause* pause : policy->pauses()->OfMailer(originator, destination, policy.get())) {
     name += "\n" + pause->mail.RecordName();
   }
   return name;

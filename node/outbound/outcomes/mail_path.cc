@@ -40,7 +40,7 @@ std::vector<const Pause*> PausesOnPath(const PolicySnapshot& policy, const MailP
   if (std::erase_if(found, [](const Pause* one) { return !one->mail.is_everybodys(); }) == 0) {
     return found;
   }
-  for (const Pause* one : policy.pauses()->OfMailer(mailer, path.destination)) {
+  for (const Pause* one : policy.pauses()->OfMailer(mailer, path.destination, &policy)) {
     if (one->test) found.push_back(one);
   }
   return found;

@@ -71,6 +71,11 @@ enum class Feature : uint32_t {
   kReadinessRecord = 7,
   kRelayDomainEtrn = 7,
   kStoreOnlyControlLeader = 7,  // Of that node's build. The cluster's level does not matter.
+
+  kSealedWebhookUrls = 8,
+  kLinkedMessages = 8,  // Envelope.has_unsubscribe_link, and Feedback.from_domain.
+  kKeptSenders = 8,     // Envelope.keeps_sender.
+  kUrlSafeSrs = 8,      // SRS hashes are written in base64url.
 };
 
 constexpr uint32_t LevelOf(Feature feature) { return static_cast<uint32_t>(feature); }

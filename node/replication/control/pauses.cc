@@ -268,10 +268,11 @@ const Pause* Pauses::Find(const PausedMail& mail) const {
 }
 
 std::vector<const Pause*> Pauses::OfMailer(const queue::Originator& mailer,
-                                           std::string_view destination) const {
+                                           std::string_view destination,
+                                           const PolicySnapshot* policy) const {
   std::vector<const Pause*> found;
   if (by_mailer_.empty()) return found;
-  std::vector<std::string> names = SenderForms(mailer.sender);
+  std::vector<std::string> names = FormsWithExtension(policy, mailer.sender, !mailer.user.empty());
   for (std::string& one : names) one.insert(0, format("{} ", kSender));
   if (!mailer.user.empty()) names.push_back(format("{} {}", kUser, mailer.user));
   for (const std::string& name : names) {

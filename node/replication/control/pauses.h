@@ -68,6 +68,7 @@ struct PausedMail {
   Remedy Resume() const;
 };
 
+class PolicySnapshot;
 struct RouteSettings;
 // The scope of the record that switches this route to its fallback.
 PausedMail FallbackScope(const RouteSettings& route, std::string_view destination);
@@ -153,9 +154,10 @@ class Pauses {
   const Pause* HoldingAt(PausedKind kind, std::string_view name, absl::Time now,
                          uint16_t port = 25) const;
 
-  // The past and present sender and user pauses that cover this mail to the destination.
-  std::vector<const Pause*> OfMailer(const queue::Originator& mailer,
-                                     std::string_view destination) const;
+  // The past and present sender and user pauses that cover this mail to the destination. The pause
+  // of an address covers its extensions. Without `policy`, every domain is taken to be foreign.
+  std::vector<const Pause*> OfMailer(const queue::Originator& mailer, std::string_view destination,
+                                     const PolicySnapshot* policy = nullptr) const;
   // Whether any sender or user pause is active.
   bool HoldsMailers(absl::Time now) const { return now < mailers_until_; }
 

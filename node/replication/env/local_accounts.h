@@ -1,7 +1,7 @@
 // node/replication/env/local_accounts.h
 // LocalAccounts recognizes the addresses of Unix accounts on the nodes' own machines, such as
 // root@relay1.example.com, whose mail the policy's `root_to_postmaster` sends to the postmaster.
-// It also expands the aliases that no primary knows, for mail that passes no SMTP session.
+// It also gives layers below node/backup_mx access to the aliases of hosted domains.
 // Threads: thread-safe.
 // Limits:  it remembers 100 host names.
 #pragma once
@@ -31,7 +31,7 @@ class LocalAccounts {
       std::function<std::vector<smtp::Path>(const PolicySnapshot&, const smtp::Path&)>;
   // Before any other thread runs.
   void SetAliases(AliasLookup lookup) { aliases_ = std::move(lookup); }
-  // Empty unless it is an alias of a domain that forwards or has no primary. Reads the tables.
+  // Empty unless it is a valid alias, or an SRS address of this cluster. Reads the tables.
   std::vector<smtp::Path> TargetsOf(const PolicySnapshot& policy,
                                     const smtp::Path& recipient) const {
     return aliases_ ? aliases_(policy, recipient) : std::vector<smtp::Path>();

@@ -47,6 +47,12 @@ absl::StatusOr<std::optional<TableList>> TableReader::FindList(std::string_view 
   return std::optional(ListOf(table, list, table_rows::ListHead::Decode(*stored)));
 }
 
+absl::StatusOr<bool> TableReader::HasList(std::string_view table, std::string_view list) const {
+  HOLDFAST_ASSIGN_OR_RETURN(const ListHeadCache::Head head,
+                            heads_.Find(table_rows::ListId(table, list), *rows_));
+  return head.has_value();
+}
+
 absl::StatusOr<bool> TableReader::IsInUse(const TableList& list) const {
   HOLDFAST_ASSIGN_OR_RETURN(const std::optional<TableList> now, FindList(list.table, list.name));
   return now && now->generation == list.generation;

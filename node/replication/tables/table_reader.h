@@ -81,6 +81,8 @@ class TableReader {
                                    std::string_view key) const;
   absl::StatusOr<std::optional<TableList>> FindList(std::string_view table,
                                                     std::string_view list) const;
+  // Usually answers from memory.
+  absl::StatusOr<bool> HasList(std::string_view table, std::string_view list) const;
   absl::StatusOr<TablePage> Scan(std::string_view table, std::string_view list,
                                  const TableScan& scan) const;
 
