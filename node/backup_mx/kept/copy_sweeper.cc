@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "base/log.h"
@@ -20,8 +21,6 @@ using KeptPeriod = queue::rows::KeptTotalsRow::Period;
 constexpr absl::Duration kPassInterval = absl::Seconds(1);
 constexpr size_t kCopiesPerPass = 500;
 constexpr uint64_t kRoundBytesMin = uint64_t{4} << 20;
-// An unreported dead letter may be the only trace of its message. It stays while more room is left.
-constexpr uint64_t kLastRoomBytes = kEvictionRoomBytes / 8;
 // About the size of the rows of a dead letter. Small spam to many recipients also takes space.
 constexpr uint64_t kLetterRowBytes = 500;
 
@@ -31,24 +30,19 @@ int64_t ExpiredBefore(const KeptPeriod& period, absl::Time now) {
 }
 
 constexpr int kJunkRank = 0;
-constexpr int kUnreportedRank = 3;
+constexpr int kLastRank = 1;
 
-// Copies with a lower rank are evicted first.
-int EvictionRank(const KeptPeriod& period) {
+// Copies with a lower rank are evicted first, and those without one never.
+std::optional<int> EvictionRank(const KeptPeriod& period) {
   if (queue::IsJunk(period.category())) return kJunkRank;
   switch (period.category()) {
     case queue::rows::COPY_DSN_PENDING:
-      return 2;
     case queue::rows::COPY_UNREPORTED:
     case queue::rows::COPY_QUARANTINED:
-      return kUnreportedRank;
+      return std::nullopt;
     default:
-      return 1;
+      return kLastRank;
   }
-}
-
-int LastRankToEvict(const DiskBudget& disk) {
-  return disk.Room() < kLastRoomBytes ? kUnreportedRank : kUnreportedRank - 1;
 }
 
 }  // namespace
@@ -101,7 +95,7 @@ void CopySweeper::ConsiderEviction() {
     junk_bytes += group.totals.junk_bytes();
     for (const KeptPeriod& period : group.totals.periods()) {
       if (EvictionRank(period) == kJunkRank) junk_bytes += period.copies() * kLetterRowBytes;
-      has_evictable |= EvictionRank(period) <= LastRankToEvict(disk);
+      has_evictable |= EvictionRank(period).has_value();
     }
   }
   const absl::Duration now = env_.clock.SinceBoot();
@@ -169,7 +163,7 @@ void CopySweeper::Expire(const DutyPass& pass, const Group& group) {
 
 void CopySweeper::Evict(const DutyPass& pass) {
   std::multimap<std::pair<int, int64_t>, std::pair<const Group*, queue::CopyKey>> oldest;
-  const int last_rank = round_only_junk_ ? kJunkRank : LastRankToEvict(env_.health.disk());
+  const int last_rank = round_only_junk_ ? kJunkRank : kLastRank;
   for (int rank = round_from_.first; rank <= last_rank && oldest.size() < kCopiesPerPass; ++rank) {
     for (const Group& group : groups_) {
       for (const KeptPeriod& period : group.totals.periods()) {

@@ -7,8 +7,9 @@
 //  - Eviction: a node whose own disk is short of space drops the oldest copies of all groups, led
 //    here or not. It begins while there is still room for new mail. The store returns space with a
 //    delay, so a round evicts a bounded part, and the next one follows kEvictionPause after the
-//    last eviction by any node. Spam and mail for never-known recipients go first, and other
-//    unreported dead letters only when hardly any room is left.
+//    last eviction by any node. Spam and mail for never-known recipients go first. Other dead
+//    letters are never evicted while they are unreported or their DSN is queued, because they may
+//    be the only trace of their message.
 //  - The leader of the first group evicts the former kind beyond the policy's `spam_bytes_max`.
 //
 // Without copies it costs one read for each group and second, and nothing below feature level 3.

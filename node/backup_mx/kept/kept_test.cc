@@ -356,7 +356,7 @@ TEST_F(CopySweeperTest, AFollowerEvictsTheOldestOfAllGroupsWhileItStillHasRoomFo
   EXPECT_EQ(Left(0).size() + Left(1).size(), 2u);
 }
 
-TEST_F(CopySweeperTest, SpamIsEvictedFirstAndUnreportedMailLast) {
+TEST_F(CopySweeperTest, SpamIsEvictedFirstAndUnreportedMailNever) {
   KeptQueue& rows = groups_.queues[0];
   rows.Fail(1, /*spam=*/false);
   rows.Keep(2, {"b@one.test"}, 3600, command::RESULT_DELIVERED, 5 * kMiB);
@@ -368,11 +368,9 @@ TEST_F(CopySweeperTest, SpamIsEvictedFirstAndUnreportedMailLast) {
   EXPECT_EQ(rows.Select(all), (Found{"1 b@one.test", "2 b@one.test"}));
   Run(11);
   EXPECT_EQ(rows.Select(all), Found{"1 b@one.test"});
+  SetRoom(0);
   Run(60);
-  EXPECT_EQ(queue::ReadKeptTotals(rows.tables())->losses().evicted(), 0u);
-  SetRoom(kMiB);
-  Run(11);
-  EXPECT_EQ(queue::ReadKeptTotals(rows.tables())->losses().evicted(), 1u);
+  EXPECT_EQ(rows.Select(all), Found{"1 b@one.test"});
 }
 
 TEST_F(CopySweeperTest, SpamIsLimitedAlthoughTheDiskHasRoom) {

@@ -1,4 +1,4 @@
-"""Dead letters while another program fills the disks: they are evicted last, and never silently."""
+"""Dead letters while another program fills the disks: unreported ones are never evicted."""
 
 import re
 import sys
@@ -20,37 +20,20 @@ def dead_letter(world, name, **more):
     return stored_items.DeadLetter(world.node, world.sink, name, source=bulk_world.TRUSTED, **more)
 
 
-def wait_reported(world, queue_id, losses):
-    wait_until(lambda: queue_id in str(reports_world.events(world, "evicted")), SECONDS, "the event", poll=0.5)
-    for node in world.nodes:
-        wait_until(lambda node=node: node.metric('holdfast_unreported_losses{kind="evicted"}') == losses
-                   and "evicted" in str(node.status()["warnings"]), SECONDS, "the metric and the warning", poll=0.5)
+def wait_evicted(world):
+    wait_until(lambda: not stored_items.kept(world.node, "--removed"), SECONDS, "removed mail is evicted", poll=0.2)
 
 
-def losses_in_digests(world):
-    return sum(int(count) for one in world.arrived("operator@outside.test")
-               for count in re.findall(rb"evicted from a full disk: (\d+)", one.content))
-
-
-def unreported_mail_is_evicted_last(world):
+def unreported_mail_is_not_evicted(world):
     oldest = dead_letter(world, "oldest")
     for name in ("large1", "large2"):
         dead_letter(world, name, kind="removed", size=ROUND_BYTES)
-    with small_disks.filled(world.nodes[2:]):
-        wait_until(lambda: len(stored_items.kept(world.node, "--removed")) < 2, SECONDS, "an eviction", poll=0.2)
-    oldest.redeliver(world.nodes[2])
-    world.node.cli("kept", "purge", "--removed", "--all", "--yes")
-
-
-def an_eviction_is_reported(world):
-    letter = dead_letter(world, "evicted")
     with small_disks.filled(world.nodes):
-        wait_reported(world, letter.queue_id, 1)
-    run = world.node.cli("redeliver", "--unreported", letter.queue_id, check=False)
-    expect(run.returncode != 0 and "no dead letter" in run.stderr, str(run))
+        wait_evicted(world)
+    oldest.redeliver(world.nodes[2])
 
 
-def mail_that_fails_on_full_disks_is_reported(world):
+def mail_that_fails_on_full_disks_is_kept_and_reported(world):
     world.sink.refuse("late.test", "451 4.2.0 Later")
     with world.smtp(user=None, source=bulk_world.TRUSTED) as client:
         client.mail("")
@@ -58,8 +41,10 @@ def mail_that_fails_on_full_disks_is_reported(world):
         queue_id = re.search(r"\b[0-9A-Z]{16}\b", client.data("Subject: late\r\n\r\nx\r\n")[1].decode())[0]
     with small_disks.filled(world.nodes):
         world.sink.refuse("late.test", "554 5.3.4 Message too big")
-        wait_reported(world, queue_id, 2)
-    wait_until(lambda: losses_in_digests(world) == 2, SECONDS, "digests report both losses")
+        wait_until(lambda: queue_id in str(reports_world.events(world, "unreported")), SECONDS, "the event", poll=0.5)
+    wait_until(lambda: any(queue_id.encode() in one.content for one in world.arrived("operator@outside.test")),
+               SECONDS, "a digest lists it")
+    expect(stored_items.kept(world.node, "--unreported", queue_id), "the dead letter is gone")
 
 
 def dead_letters_survive_a_start_without_space(world):
@@ -82,8 +67,8 @@ def main():
     counter = cases.from_arguments(__doc__)
     with small_disks.World(nodes=3, policy=POLICY, disk_reserve_bytes=disks.RESERVE_BYTES,
                            steady_leaders=False) as world, counter.story():
-        for case in (unreported_mail_is_evicted_last, an_eviction_is_reported,
-                     mail_that_fails_on_full_disks_is_reported, dead_letters_survive_a_start_without_space):
+        for case in (unreported_mail_is_not_evicted, mail_that_fails_on_full_disks_is_kept_and_reported,
+                     dead_letters_survive_a_start_without_space):
             counter.run(case.__name__.replace("_", " "), case, world)
     return counter.finish()
 
