@@ -230,6 +230,14 @@ void FitToStage(const ReplyFacts& reply, ReplyMeaning& meaning) {
   if (reply.stage == ReplyStage::kContent) meaning.scope = ReplyScope::kMessage;
 }
 
+bool CallsSpam(const ReplyFacts& reply, const ReplyMeaning& meaning) {
+  constexpr std::string_view kWords =
+      "spam|unsolicited|virus|malware|phish|infected|message filtered|rcvd in|uribl|surbl|listed|"
+      "blacklist|blocklist";
+  return meaning.IsCertainly(ReplyCause::kContent) &&
+         (meaning.row == nullptr || !FindPhrase(MatchableText(reply.text), kWords).empty());
+}
+
 }  // namespace
 
 std::string_view ToString(ReplyCause cause) { return TraitsOf(cause).name; }
@@ -295,6 +303,7 @@ ReplyMeaning ClassifyReply(const ReplyFacts& reply, ReplyRules rules) {
     meaning.certain = meaning.doubtful = false;
   }
   FitToStage(reply, meaning);
+  meaning.calls_spam = CallsSpam(reply, meaning);
   if (meaning.explanation == nullptr) meaning.explanation = GeneralExplanation(meaning.cause);
   return meaning;
 }

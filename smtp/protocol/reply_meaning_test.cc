@@ -239,6 +239,21 @@ TEST(ReplyMeaningTest, OnlyAStatementAboutTheRecipientIsCertain) {
   }
 }
 
+TEST(ReplyMeaningTest, OnlySomeRefusalsOfContentCallItSpam) {
+  for (const char* line : {"554 5.7.1 Spam message rejected", "554 5.6.0 Reject, id=7 - spam",
+                           "550 Virus found", "550 5.7.1 A URL in this message is listed"}) {
+    EXPECT_TRUE(ClassifyReply(RecordedReply(line)).calls_spam) << line;
+  }
+  for (const char* line :
+       {"552 5.3.4 Message too big", "552 5.7.0 message content rejected",
+        "552 5.7.0 Attachment type not allowed", "554 5.6.0 Malformed mail for <spam@a.example>",
+        "554 5.7.1 Client host blocked using zen.spamhaus.org"}) {
+    EXPECT_FALSE(ClassifyReply(RecordedReply(line)).calls_spam) << line;
+  }
+  const ReplyRule rules[] = {{"", "werbung", {}, ReplyCause::kContent}};
+  EXPECT_TRUE(ClassifyReply(RecordedReply("550 Werbung"), rules).calls_spam);
+}
+
 TEST(ReplyMeaningTest, AStatusIsCertainWithWordsThatAgreeOrWithNone) {
   for (const char* line :
        {"550 5.1.1", "550 5.1.1 <a@b.example>: Recipient address rejected",

@@ -68,9 +68,12 @@ def fill(world):
     state["srs"]["after"] = _forward(world, "after")
     state["srs"]["looped"] = _forward(world, "looped")
     state["looped_content"] = world.taken("good", _target("looped")).content.decode()
-    # The author has no SPF record, and so gets no DSN.
+    # Spam causes no DSN.
+    answers = world.hosts["unknown"].answers
+    usual, answers["RCPT"] = answers["RCPT"], "554 5.7.1 Message rejected as spam"
     state["dead_letter"] = world.receive(_alias("dead"))
     wait_output(node, "kept list --unreported", state["dead_letter"])
+    answers["RCPT"] = usual
     state["forwarded"] = world.receive(_alias("waiting"))
     for queue_id in (state["forwarded"], world.receive(FULL, body_bytes=2 * QUOTA_BYTES)):
         wait_output(node, f"queue show {queue_id}", "451")
@@ -127,6 +130,6 @@ def waiting_mail_has_its_srs_sender_and_frees_the_quota(world):
 
 def the_dead_letter_is_forwarded_again(world):
     del world.hosts["unknown"].answers["RCPT"]
-    world.node.cli("redeliver", "--unreported", "--include", "never-known")
+    world.node.cli("redeliver", "--unreported", "--include", "spam,never-known")
     sender = _sender_at(world, "unknown", _target("dead"))
     expect(sender.endswith(f"=author.good.seven.test=joe@{SRS_DOMAIN}"), sender)

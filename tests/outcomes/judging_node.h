@@ -72,7 +72,10 @@ class JudgingNode {
     command::Envelope& envelope = *view.row.mutable_envelope();
     envelope.set_sender("news@shop.test");
     envelope.add_recipients()->set_destination(destination_);
-    if (policy_.Current()->Hosted(destination_)) envelope.set_standing(command::STANDING_STRANGER);
+    if (policy_.Current()->Hosted(destination_)) {
+      envelope.set_standing(command::STANDING_STRANGER);
+      envelope.set_sender_spf("fail");
+    }
     view.row.set_accepted_us(absl::ToUnixMicros(clock_.Now()));
     queue::rows::UnitRow& unit = view.units.emplace_back().row;
     unit.set_destination(destination_);

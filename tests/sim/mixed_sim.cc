@@ -95,6 +95,9 @@ class MixedSim final : DefaultCluster {
     } else if (message.to[0].is_hosted() && !mail_rng_.OneIn(3)) {
       message.dsn = MixedMessage::Dsn::kWithheld;
     }
+    // Spam for a hosted domain causes no DSN, so its sender counts as forged.
+    if (message.is_spam && message.to[0].is_hosted() && message.dsn != MixedMessage::Dsn::kDeclined)
+      message.dsn = MixedMessage::Dsn::kWithheld;
     return message;
   }
 
@@ -108,7 +111,7 @@ class MixedSim final : DefaultCluster {
     const auto envelope = MakeEnvelope(token, addresses, Inside(node).clock().Now());
     envelope->trusted = !message.to[0].is_hosted();
     if (!envelope->trusted)
-      envelope->sender_spf = message.dsn == MixedMessage::Dsn::kWithheld ? "none" : "pass";
+      envelope->sender_spf = message.dsn == MixedMessage::Dsn::kWithheld ? "fail" : "pass";
     for (smtp::EnvelopeRecipient& recipient : envelope->recipients) {
       if (message.dsn == MixedMessage::Dsn::kDeclined) recipient.notify = {.never = true};
     }

@@ -163,6 +163,8 @@ command::Bounce QueueHandlers::BounceOf(const FoundMessage& message, const Admin
       fact.verdict = queue::Verdict::kOperator;
       fact.enhanced = "5.7.0";  // The code that apply records.
       fact.text = reason;
+      fact.evidence =
+          JunkEvidenceOf(message.view.row.envelope(), recipient, *parts_.policy.Current(), nullptr);
       if (unit.row.last_ended_us() != 0) {
         fact.last_attempt = absl::FromUnixMicros(unit.row.last_ended_us());
       }

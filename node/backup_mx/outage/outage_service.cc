@@ -4,9 +4,11 @@
 #include <charconv>
 #include <utility>
 
+#include "base/ascii.h"
 #include "base/check.h"
 #include "base/text.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
+#include "node/backup_mx/hosted/recipient_resolver.h"
 #include "node/backup_mx/outage/etrn.h"
 #include "node/backup_mx/outage/refusal_guard.h"
 #include "node/outbound/delivery/connect_probe.h"
@@ -14,6 +16,7 @@
 #include "node/replication/groups/group_tables.h"
 #include "proto/command.pb.h"
 #include "queue/state/rows.h"
+#include "smtp/protocol/esmtp_params.h"
 
 namespace holdfast::node {
 namespace {
@@ -182,6 +185,24 @@ bool OutageService::IsKnown(const HostedDomain& domain, std::string_view address
       IsListedRecipient(parts_.tables.reader(), ListDomainOf(domain, address),
                         address.substr(0, address.rfind('@')), domain.profile->recipient_delimiter);
   return listed.value_or(true) || parts_.status.WasVerified(domain, address);
+}
+
+bool OutageService::WasKnown(const HostedDomain& domain,
+                             const command::Recipient& recipient) const {
+  if (IsKnown(domain, recipient.address())) return true;
+  // A client may send any ORCPT, so it counts only if it leads to this recipient.
+  const auto original = smtp::ParseOriginalRecipient(recipient.orcpt(), /*smtputf8=*/true);
+  smtp::PathRules rules;
+  rules.allow_utf8 = true;
+  const std::optional<smtp::Path> written =
+      smtp::ParseMailbox(original ? original->address : recipient.address(), rules).path;
+  if (!written) return false;
+  const absl::StatusOr<Resolution> found =
+      ResolveRecipient(*written, *parts_.policy.Current(), StoredLists(parts_.tables.reader()));
+  return found.ok() && !found->unlisted &&
+         std::ranges::any_of(found->targets, [&recipient](const smtp::Path& target) {
+           return smtp::EqualsIgnoreCase(target.mailbox(), recipient.address());
+         });
 }
 
 void OutageService::AddDoubts(const AttemptTask& task, const queue::MessageView& message,

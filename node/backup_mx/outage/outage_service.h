@@ -48,6 +48,8 @@ class OutageService {
   void OnVerdict(const AttemptVerdict& verdict);
   // Whether the address is listed or verified. Reads tables.
   bool IsKnown(const HostedDomain& domain, std::string_view address) const;
+  // The same for an accepted recipient, which is also known as postmaster or an alias's target.
+  bool WasKnown(const HostedDomain& domain, const command::Recipient& recipient) const;
 
  private:
   struct QueueGroup {

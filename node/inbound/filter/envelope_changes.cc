@@ -83,8 +83,8 @@ bool AddFilterRecipient(const smtp::MilterChange& change, bool redirects,
 bool ChangeFilterSender(const smtp::MilterChange& change, smtp::Envelope& envelope) {
   const std::optional<smtp::Path> path = PathOfChange(change, envelope.smtputf8);
   if (!path) return false;
-  // The SPF result is about the old sender, and must not allow a DSN to the new one.
-  if (!envelope.sender_spf.empty() && path->mailbox() != envelope.reverse_path) {
+  // A pass is about the old sender. A failure stays: a DSN to a rewritten address may reach it.
+  if (envelope.sender_spf == "pass" && path->mailbox() != envelope.reverse_path) {
     envelope.sender_spf = "none";
   }
   envelope.reverse_path = path->mailbox();

@@ -42,6 +42,15 @@ TEST(EnvelopeChangesTest, ANewSenderDoesNotInheritTheSpfResult) {
   EXPECT_EQ(changed->sender_spf, "none");
 }
 
+TEST(EnvelopeChangesTest, RewritingAForgedSenderReleasesNoBackscatter) {
+  smtp::Envelope forged = EnvelopeWithAlias();
+  forged.sender_spf = "fail";
+  const absl::StatusOr<smtp::Envelope> changed =
+      WithMilterChanges(forged, {{ChangeKind::kChangeSender, 0, "b@new.example", ""}});
+  ASSERT_TRUE(changed.ok());
+  EXPECT_EQ(changed->sender_spf, "fail");
+}
+
 TEST(EnvelopeChangesTest, DisplayNamesAndInvalidParametersAreIgnored) {
   const absl::StatusOr<smtp::Envelope> changed = WithMilterChanges(
       EnvelopeWithAlias(),

@@ -4,7 +4,6 @@
 #include <map>
 
 #include "node/replication/control/domain_patterns.h"
-#include "node/replication/control/hosted_domains.h"
 #include "queue/state/forwarded_rows.h"
 
 namespace holdfast::node {
@@ -16,7 +15,10 @@ std::map<uint32_t, uint32_t> WithheldDsns(const command::Envelope& envelope,
                                           const PolicySnapshot& policy) {
   std::map<uint32_t, uint32_t> withheld;
   for (const NoticeFact& fact : facts) {
-    if (DsnRestrictionFor(envelope, fact.recipient, policy) != DsnRestriction::kWithheld) continue;
+    if (DsnRestrictionFor(envelope, fact.recipient, policy, fact.evidence) !=
+        DsnRestriction::kWithheld) {
+      continue;
+    }
     queue::NoticeSubject subject;
     subject.notify = envelope.recipients(static_cast<int>(fact.recipient)).notify();
     subject.cause = fact.cause;
@@ -28,10 +30,39 @@ std::map<uint32_t, uint32_t> WithheldDsns(const command::Envelope& envelope,
   return withheld;
 }
 
+bool WasNeverKnown(const command::Recipient& recipient, const PolicySnapshot& policy,
+                   const KnownRecipientLookup& is_known) {
+  if (const HostedDomain* const hosted = policy.Hosted(recipient.destination())) {
+    return is_known && !is_known(*hosted, recipient);
+  }
+  const auto* const relayed =
+      FindByDomain(policy.settings().relay_domains, recipient.destination());
+  return relayed != nullptr && !relayed->recipients;
+}
+
 }  // namespace
 
+JunkEvidence JunkEvidenceOf(const smtp::ReplyMeaning& reply, const command::Recipient& recipient,
+                            const PolicySnapshot& policy, const KnownRecipientLookup& is_known) {
+  if (reply.calls_spam) return JunkEvidence::kSpam;
+  const bool is_guessed = reply.IsCertainly(smtp::ReplyCause::kNoSuchRecipient) &&
+                          WasNeverKnown(recipient, policy, is_known);
+  return is_guessed ? JunkEvidence::kNeverKnown : JunkEvidence::kNone;
+}
+
+JunkEvidence JunkEvidenceOf(const command::Envelope& envelope, const queue::rows::RecipientRow& row,
+                            const PolicySnapshot& policy, const KnownRecipientLookup& is_known) {
+  if (envelope.standing() != command::STANDING_STRANGER || row.code() == 0) {
+    return JunkEvidence::kNone;
+  }
+  const smtp::ReplyMeaning reply = smtp::ClassifyReply(
+      smtp::RecordedReply(row.code(), row.enhanced(), row.text()), policy.settings().reply_rules);
+  return JunkEvidenceOf(reply, envelope.recipients(static_cast<int>(row.recipient())), policy,
+                        is_known);
+}
+
 DsnRestriction DsnRestrictionFor(const command::Envelope& envelope, uint32_t recipient,
-                                 const PolicySnapshot& policy) {
+                                 const PolicySnapshot& policy, JunkEvidence evidence) {
   if (envelope.standing() != command::STANDING_STRANGER || envelope.sender().empty()) {
     return DsnRestriction::kNone;
   }
@@ -46,7 +77,10 @@ DsnRestriction DsnRestrictionFor(const command::Envelope& envelope, uint32_t rec
                         : !envelope.sender_spf().empty() &&
                               FindByDomain(policy.settings().relay_domains, destination) == nullptr;
   if (!is_protected) return DsnRestriction::kNone;
-  return envelope.sender_spf() == "pass" ? DsnRestriction::kHeaderOnly : DsnRestriction::kWithheld;
+  const std::string& spf = envelope.sender_spf();
+  const bool is_withheld = spf == "fail" || spf == "softfail" || evidence == JunkEvidence::kSpam ||
+                           (evidence == JunkEvidence::kNeverKnown && spf != "pass");
+  return is_withheld ? DsnRestriction::kWithheld : DsnRestriction::kHeaderOnly;
 }
 
 void MarkWithheldDsns(const command::Envelope& envelope, const std::vector<NoticeFact>& facts,

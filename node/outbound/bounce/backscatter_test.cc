@@ -43,13 +43,35 @@ class BackscatterTest : public testing::Test {
   command::Envelope envelope_;
 };
 
-TEST_F(BackscatterTest, OnlyAPassAllowsADsn) {
-  for (const char* result : {"", "none", "neutral", "fail", "softfail", "temperror", "permerror"}) {
-    envelope_.set_sender_spf(result);
-    EXPECT_EQ(For("hosted.test"), DsnRestriction::kWithheld) << result;
+TEST_F(BackscatterTest, ADsnIsWithheldOnlyOnEvidence) {
+  using enum DsnRestriction;
+  const uint32_t to = Add("hosted.test");
+  for (const std::string spf :
+       {"pass", "", "none", "neutral", "temperror", "permerror", "fail", "softfail"}) {
+    envelope_.set_sender_spf(spf);
+    const auto with = [&](JunkEvidence evidence) {
+      return DsnRestrictionFor(envelope_, to, *policy_, evidence);
+    };
+    EXPECT_EQ(with(JunkEvidence::kNone), spf.ends_with("fail") ? kWithheld : kHeaderOnly) << spf;
+    EXPECT_EQ(with(JunkEvidence::kSpam), kWithheld) << spf;
+    EXPECT_EQ(with(JunkEvidence::kNeverKnown), spf == "pass" ? kHeaderOnly : kWithheld) << spf;
   }
-  envelope_.set_sender_spf("pass");
-  EXPECT_EQ(For("hosted.test"), DsnRestriction::kHeaderOnly);
+}
+
+TEST_F(BackscatterTest, AnUnknownRecipientIsEvidenceOnlyIfItIsDenied) {
+  queue::rows::RecipientRow row;
+  row.set_recipient(Add("hosted.test"));
+  const auto evidence = [&](uint32_t code, const char* text, bool is_known) {
+    row.set_code(code);
+    row.set_text(text);
+    return JunkEvidenceOf(envelope_, row, *policy_,
+                          [is_known](const auto&, const auto&) { return is_known; });
+  };
+  EXPECT_EQ(evidence(550, "User unknown", false), JunkEvidence::kNeverKnown);
+  EXPECT_EQ(evidence(550, "User unknown", true), JunkEvidence::kNone);
+  EXPECT_EQ(evidence(552, "Message too big", false), JunkEvidence::kNone);
+  EXPECT_EQ(evidence(554, "Rejected as spam", true), JunkEvidence::kSpam);
+  EXPECT_EQ(evidence(0, "Rejected as spam", true), JunkEvidence::kNone);  // Our own words.
 }
 
 TEST_F(BackscatterTest, OtherMailIsNotRestricted) {

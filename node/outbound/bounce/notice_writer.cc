@@ -123,7 +123,7 @@ std::vector<MadeNotice> NoticeWriter::Make(const queue::MessageView& message,
     question.postmaster_address = policy.settings().postmaster_address;
   }
   for (const NoticeFact& fact : facts) {
-    if (DsnRestrictionFor(message.row.envelope(), fact.recipient, policy) ==
+    if (DsnRestrictionFor(message.row.envelope(), fact.recipient, policy, fact.evidence) ==
         DsnRestriction::kWithheld) {
       continue;
     }

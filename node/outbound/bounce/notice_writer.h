@@ -29,6 +29,9 @@ struct MadeNotice {
   std::shared_ptr<const std::string> body;
 };
 
+// What a next hop's reply holds against a message; see backscatter.h.
+enum class JunkEvidence { kNone, kSpam, kNeverKnown };
+
 // What is said of one recipient.
 struct NoticeFact {
   uint32_t recipient = 0;
@@ -41,6 +44,7 @@ struct NoticeFact {
   queue::Verdict verdict = queue::Verdict::kAnswered;
   absl::Time retry_until = absl::InfinitePast();  // Of a delay.
   smtp::ReplyStage stage = smtp::ReplyStage::kUnknown;
+  JunkEvidence evidence = JunkEvidence::kNone;
   bool needs_no_notify = false;  // A delay is also reported if NOTIFY is absent.
 };
 

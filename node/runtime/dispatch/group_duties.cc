@@ -77,7 +77,10 @@ GroupDuties::GroupDuties(GroupId group, const DutyParts& parts, const DutyOption
       next_hop_entry_(scheduler_, parts.next_hops, parts.policy, parts.apply, parts.clock,
                       parts.judge.trials()),
       notices_(parts, parts.store, group, parts.next_queue_id),
-      outcomes_(notices_, parts.next_hops),
+      outcomes_(notices_, parts.next_hops,
+                [outages = parts.outages](const auto& domain, const auto& recipient) {
+                  return outages == nullptr || outages->WasKnown(domain, recipient);
+                }),
       recorder_(std::make_shared<Recorder>(group, parts.groups, parts.apply, parts.policy)),
       lease_(std::make_shared<LeaderLease>(group, parts.groups, parts.clock, options.lease)),
       random_(options.seed),
@@ -607,10 +610,7 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptVerdict& v
   if (state_version_ >= 3) StampBounceClasses(task, report, &made.outcome);
   if (state_version_ >= LevelOf(Feature::kStoredRules)) StampRules(verdict, &made.outcome);
   if (state_version_ >= 4) {
-    const auto is_known = [this](const HostedDomain& domain, std::string_view address) {
-      return parts_.outages == nullptr || parts_.outages->IsKnown(domain, address);
-    };
-    StampDeadLetters(view.row.envelope(), report, *policy, is_known, &made.outcome);
+    StampDeadLetters(view.row.envelope(), report, *policy, outcomes_.is_known(), &made.outcome);
   }
   if (options_.mutation == NodeMutation::kNoticeTwice && !made.notices.empty()) {
     MadeOutcome again = outcomes_.Make(view, task.unit, KeyOf(attempt_id), task.recipients, report,

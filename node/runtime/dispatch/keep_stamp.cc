@@ -3,7 +3,6 @@
 #include <string>
 #include <utility>
 
-#include "node/replication/control/domain_patterns.h"
 #include "smtp/protocol/reply_meaning.h"
 
 namespace holdfast::node {
@@ -13,16 +12,6 @@ uint32_t DeadLetterSecondsOf(const command::Envelope& envelope, uint32_t recipie
                              const PolicySnapshot& policy) {
   return std::max(policy.settings().dead_letters.failed_seconds(),
                   KeepSecondsOf(envelope, recipient, policy));
-}
-
-bool WasNeverKnown(const command::Recipient& recipient, const PolicySnapshot& policy,
-                   const KnownRecipientLookup& is_known) {
-  if (const HostedDomain* const hosted = policy.Hosted(recipient.destination())) {
-    return is_known && !is_known(*hosted, recipient.address());
-  }
-  const auto* const relayed =
-      FindByDomain(policy.settings().relay_domains, recipient.destination());
-  return relayed != nullptr && !relayed->recipients;
 }
 
 }  // namespace
@@ -46,11 +35,14 @@ void StampDeadLetters(const command::Envelope& envelope, const AttemptReport& re
     const bool is_incoming = envelope.standing() == command::STANDING_STRANGER ||
                              policy.Hosted(recipient.destination()) != nullptr;
     if (!bounced || !answered || !is_incoming) continue;
-    // 5.6.x is about the format of the content (RFC 3463 3.7).
-    cause.set_spam(meaning.IsCertainly(smtp::ReplyCause::kContent) &&
-                   !one.enhanced().starts_with("5.6."));
-    cause.set_never_known(meaning.IsCertainly(smtp::ReplyCause::kNoSuchRecipient) &&
-                          WasNeverKnown(recipient, policy, is_known));
+    const JunkEvidence evidence = JunkEvidenceOf(meaning, recipient, policy, is_known);
+    // Content that is refused from a forged sender is spam, whatever the words. 5.6.x is about its
+    // format (RFC 3463 3.7).
+    const bool is_forged_content = one.dsn_withheld() &&
+                                   meaning.IsCertainly(smtp::ReplyCause::kContent) &&
+                                   !one.enhanced().starts_with("5.6.");
+    cause.set_spam(evidence == JunkEvidence::kSpam || is_forged_content);
+    cause.set_never_known(evidence == JunkEvidence::kNeverKnown);
   }
 }
 

@@ -8,10 +8,9 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <functional>
 #include <limits>
-#include <string_view>
 
+#include "node/outbound/bounce/backscatter.h"
 #include "node/outbound/delivery/attempt.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/control/policy.h"
@@ -54,11 +53,8 @@ inline void StampKeepPeriods(const command::Envelope& envelope, const PolicySnap
   }
 }
 
-// Whether an address is listed, or was verified with the primary.
-using KnownRecipientLookup = std::function<bool(const HostedDomain&, std::string_view address)>;
-
 // Sets the retention period and the cause of each failure. The outcome begins with the report's
-// recipients, in their order. Without `is_known`, all recipients of hosted domains are known.
+// recipients, in their order.
 void StampDeadLetters(const command::Envelope& envelope, const AttemptReport& report,
                       const PolicySnapshot& policy, const KnownRecipientLookup& is_known,
                       command::AttemptOutcome* outcome);

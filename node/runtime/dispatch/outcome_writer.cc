@@ -131,7 +131,8 @@ NoticeFact FactOf(const queue::RecipientResult& result, queue::NoticeCause cause
 
 // A message's delay is told once, so whoever else of it still waits is told of as well.
 void AddOthersDelayed(const queue::MessageView& message, uint32_t unit,
-                      const PolicySnapshot& policy, std::vector<NoticeFact>* delayed) {
+                      const PolicySnapshot& policy, const KnownRecipientLookup& is_known,
+                      std::vector<NoticeFact>* delayed) {
   for (uint32_t other = 0; other < message.units.size(); ++other) {
     const queue::rows::UnitRow& row = message.units[other].row;
     if (other == unit || message.units[other].ended || row.attempts() == 0) continue;
@@ -149,6 +150,7 @@ void AddOthersDelayed(const queue::MessageView& message, uint32_t unit,
       fact.remote = row.last_remote();
       fact.last_attempt = absl::FromUnixMicros(row.last_ended_us());
       fact.retry_until = ExpiryOf(message, row.destination(), policy);
+      fact.evidence = JunkEvidenceOf(message.row.envelope(), recipient, policy, is_known);
     }
   }
 }
@@ -269,11 +271,20 @@ MadeOutcome OutcomeWriter::Make(const queue::MessageView& message, uint32_t unit
       one.set_tls(host.tls);
       one.set_local(host.local);
     }
+    const auto evidence = [&] {
+      const command::Envelope& envelope = message.row.envelope();
+      const smtp::Answer& answer = report.outcomes[i].answer;
+      if (envelope.standing() != command::STANDING_STRANGER || !answer.from_remote)
+        return JunkEvidence::kNone;
+      return JunkEvidenceOf(answer.meaning, envelope.recipients(static_cast<int>(result.recipient)),
+                            policy, is_known_);
+    };
     switch (judged.recipients[i]) {
       case queue::Judgement::kBounced:
       case queue::Judgement::kExpired:
         facts.push_back(FactOf(result, queue::NoticeCause::kFailed, host, report.ended));
         facts.back().stage = smtp::StageOf(report.outcomes[i].phase);
+        facts.back().evidence = evidence();
         if (judged.recipients[i] == queue::Judgement::kExpired) {
           facts.back().verdict = queue::Verdict::kExpired;
         }
@@ -287,6 +298,7 @@ MadeOutcome OutcomeWriter::Make(const queue::MessageView& message, uint32_t unit
       case queue::Judgement::kDeferred:
         delayed.push_back(FactOf(result, queue::NoticeCause::kDelayed, host, report.ended));
         delayed.back().retry_until = expires;
+        delayed.back().evidence = evidence();
         break;
       case queue::Judgement::kNotSent:
       case queue::Judgement::kSuppressed:
@@ -296,7 +308,7 @@ MadeOutcome OutcomeWriter::Make(const queue::MessageView& message, uint32_t unit
   if (!facts.empty()) made.notices = notices_.Make(message, facts, policy, report.ended);
   MarkWithheldDsns(message.row.envelope(), facts, policy, &outcome);
   if (!delayed.empty() && MayReportDelay(message, unit, report, policy)) {
-    AddOthersDelayed(message, unit, policy, &delayed);
+    AddOthersDelayed(message, unit, policy, is_known_, &delayed);
     made.delay_notices = notices_.Make(message, delayed, policy, report.ended);
   }
   return made;
@@ -307,7 +319,7 @@ std::vector<MadeNotice> OutcomeWriter::MakeDelayNotices(const queue::MessageView
                                                         absl::Time now) const {
   if (message.row.envelope().sender().empty()) return {};
   std::vector<NoticeFact> delayed;
-  AddOthersDelayed(message, /*unit=*/UINT32_MAX, policy, &delayed);
+  AddOthersDelayed(message, /*unit=*/UINT32_MAX, policy, is_known_, &delayed);
   for (NoticeFact& fact : delayed) {
     fact.needs_no_notify = true;
     fact.retry_until = absl::InfinitePast();  // It may bounce in a moment.

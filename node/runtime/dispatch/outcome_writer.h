@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "node/outbound/bounce/backscatter.h"
 #include "node/outbound/bounce/notice_writer.h"
 #include "node/outbound/delivery/attempt.h"
 #include "node/outbound/limits/next_hops.h"
@@ -35,8 +36,11 @@ void FitFirstVersion(command::AttemptOutcome* outcome);
 
 class OutcomeWriter {
  public:
-  explicit OutcomeWriter(const NoticeWriter& notices, const NextHops& next_hops)
-      : notices_(notices), next_hops_(next_hops) {}
+  OutcomeWriter(const NoticeWriter& notices, const NextHops& next_hops,
+                KnownRecipientLookup is_known = nullptr)
+      : notices_(notices), next_hops_(next_hops), is_known_(std::move(is_known)) {}
+
+  const KnownRecipientLookup& is_known() const { return is_known_; }
 
   // `message` as committed; it holds the unit. Open recipients that policy suppresses end here,
   // whether they are among those attempted or not; a delivery stays one.
@@ -73,6 +77,7 @@ class OutcomeWriter {
  private:
   const NoticeWriter& notices_;
   const NextHops& next_hops_;
+  const KnownRecipientLookup is_known_;
 };
 
 }  // namespace holdfast::node

@@ -90,7 +90,7 @@ void AddAnswer(const admin::MailEvent& event, const EventStyle& style, Line& lin
   if (event.late()) line.Add("", "reported by a DSN");
   if (event.suppresses()) line.Add("", "address suppressed");
   line.Add("by", event.actor());
-  if (event.dsn_withheld()) line.Add("", "sender not told (SPF did not pass)");
+  if (event.dsn_withheld()) line.Add("", "sender not told (forgery or spam)");
   line.Add("sent from", event.local());
   line.Add("", TlsText(event.tls()));
   line.Add("DKIM", std::string_view(event.dkim()).substr(0, event.dkim().find('.')));

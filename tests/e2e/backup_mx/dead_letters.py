@@ -15,7 +15,7 @@ import harness
 import scripted_smtp
 import smtp_auth
 from cases import expect, expect_equal
-from hosted_world import DOMAIN, SECONDS, TRUSTED, World
+from hosted_world import DOMAIN, FORGED, SECONDS, TRUSTED, World
 
 ALICE, CONTACT, POSTMASTER = f"alice@{DOMAIN}", "contact@outside.test", "operator@outside.test"
 SOON = 'dead_letters { digest_delay: "1s" digest_interval: "1s" }'
@@ -60,7 +60,7 @@ def wait_digest(outside, address, *texts):
 def unreported_mail_is_recovered():
     answers = {"DOT": lambda session: SPAM if b"Subject: spam" in session.content else REFUSAL}
     with scripted_smtp.Host(answers=answers) as wrong, scripted_smtp.Host() as outside, World(
-            3, policy=SOON, domains=(), postfix_primary=False,
+            3, policy=SOON, domains=(), postfix_primary=False, dns=FORGED,
             routes={"far.test": wrong.hop, "shop.test": wrong.hop, "*": wrong.hop,
                     "outside.test": outside.hop}) as world:
         node = world.nodes[1]
@@ -237,7 +237,8 @@ def the_advice_recovers_only_wanted_mail():
     replies = {"alice": "552 5.2.2 Quota exceeded", "guess": "550 5.1.1 User unknown", "left": REFUSAL}
     answers = {"RCPT": lambda session: replies.get(re.search(r"<(\w+)", session.last["RCPT"])[1])}
     with scripted_smtp.Host(answers=answers) as primary, scripted_smtp.Host() as outside, World(
-            policy=SOON, domains=(), postfix_primary=False, routes={"*": outside.hop}, retry_waits=("1h",)) as world:
+            profile="verify: LIST_ONLY", policy=SOON, domains=(), postfix_primary=False, dns=FORGED,
+            routes={"*": outside.hop}, retry_waits=("1h",)) as world:
         node = world.node
         world.host(DOMAIN, "--contact", CONTACT, primary=primary.hop)
         accept(world, ALICE, "full")

@@ -14,7 +14,7 @@ import dns_responder
 import postfix
 import scripted_smtp
 from cases import expect, expect_equal
-from hosted_world import SECONDS, SENDER, TRUSTED, World, message
+from hosted_world import FORGED, SECONDS, SENDER, TRUSTED, World, message
 
 CONTACT = "admin@outside.test"
 AUTHENTIC = "sender@pass.test"
@@ -52,7 +52,7 @@ class Host(scripted_smtp.Host):
 @contextlib.contextmanager
 def serving(users, profile="", replies=None):
     """A node that hosts the users' domains at the host, and routes .routed.test to it."""
-    zone = {"pass.test": dns_responder.Answer(((dns_responder.TXT, "v=spf1 +all"),))}
+    zone = {**FORGED, "pass.test": dns_responder.Answer(((dns_responder.TXT, "v=spf1 +all"),))}
     with Host() as host, World(
             profile=profile, domains=(), postfix_primary=False, dns=zone, routes={".routed.test": host.hop},
             retry_waits=("5m", "10m", "20m", "40m", "1h"), expiry="5d") as world:

@@ -18,7 +18,7 @@ import cases
 import dovecot_lmtp
 import harness
 from cases import expect, expect_equal
-from hosted_world import DOMAIN, SECONDS, World, message
+from hosted_world import DOMAIN, FORGED, SECONDS, World, message
 
 ALICE, BOB, CAROL = f"alice@{DOMAIN}", f"bob@{DOMAIN}", "carol@second.test"
 KEEP = 'keep_delivered: "7d"'
@@ -207,7 +207,7 @@ def bad_selections_are_refused():
 
 def refused_mail_is_kept_and_redelivered():
     """Without keep_delivered, mail is kept only because its sender gets no DSN."""
-    with World() as world:
+    with World(dns=FORGED) as world:
         node = world.node
         world.load_recipients([ALICE, "dora@customer.test"])
         accept(world, [ALICE, "dora@customer.test"], "refused")

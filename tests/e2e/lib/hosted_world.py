@@ -29,6 +29,8 @@ USERS = (f"alice@{DOMAIN}", f"bob@{DOMAIN}")
 SENDER = "sender@outside.test"
 TRUSTED = "127.0.0.9"
 SECONDS = 60
+# For `dns`: SENDER fails SPF, so its DSNs are withheld.
+FORGED = {"outside.test": dns_responder.Answer(((dns_responder.TXT, "v=spf1 -all"),))}
 
 PRIMARY_MAIN = """relay_domains = texthash:$config_directory/domains
 relay_recipient_maps = texthash:$config_directory/users

@@ -114,7 +114,7 @@ export const LAYOUTS: Record<string, Layout> = {
   },
   MilterFailureAction: { fields: { TEMPFAIL: { label: "Defer" } } },
   DsnPolicy: {
-    fields: { AUTHENTICATED: { label: "Senders who pass SPF" }, ALWAYS: { label: "All senders" } },
+    fields: { AUTHENTICATED: { label: "Not forged senders" }, ALWAYS: { label: "All senders" } },
   },
   MailRule: {
     noun: "rule",
