@@ -47,6 +47,28 @@ void PrintReadiness(Session& session, const std::string& domain) {
   }
 }
 
+// Gives the settings that no option names their stored values. False: a failure was reported.
+bool KeepUnnamedSettings(Session& session, const CLI::App& verb, admin::HostedDomain* settings) {
+  const auto is_named = [&verb](const char* option) { return verb.count(option) > 0; };
+  admin::HostedShowRequest request;
+  request.set_domain(settings->domain());
+  admin::HostedShowResponse response;
+  const grpc::StatusCode code =
+      session.Ask(&HostedStub::HostedShow, request, &response).error_code();
+  const bool is_new =
+      code == grpc::StatusCode::NOT_FOUND || code == grpc::StatusCode::INVALID_ARGUMENT;
+  if (is_new && is_named("--primary")) return true;
+  if (is_new) throw CLI::ValidationError("--primary", "required for a domain that is not hosted");
+  // Ask() has printed nothing.
+  if (code != grpc::StatusCode::OK && !session.Call(&HostedStub::HostedShow, request, &response))
+    return false;
+  const admin::HostedDomain& stored = response.state().settings();
+  if (!is_named("--primary")) settings->set_primary(stored.primary());
+  if (!is_named("--profile")) settings->set_profile(stored.profile());
+  if (!is_named("--contact")) settings->set_contact(stored.contact());
+  return true;
+}
+
 void AddHostedAdd(CLI::App* hosted, Session& session) {
   CLI::App* const verb =
       hosted->add_subcommand("add", "Accept mail for a domain and deliver it to its primary");
@@ -54,22 +76,24 @@ void AddHostedAdd(CLI::App* hosted, Session& session) {
   admin::HostedDomain* const settings = request->mutable_domain();
   verb->add_option("DOMAIN", *settings->mutable_domain(), "such as example.com")->required();
   AddHostedSettings(verb, settings, "");
-  verb->get_option("--primary")->required();
   verb->add_flag_callback(
       "--force,--replace", [request] { request->set_replace(true); },
-      "replace all settings of a domain that is already hosted; its lists are kept");
+      "change a domain that is already hosted; other settings and its lists are kept");
   verb->add_option("--reason", *request->mutable_reason(), "recorded in the audit log");
   const auto no_check = std::make_shared<bool>(false);
   verb->add_flag("--no-check", *no_check,
                  "do not check the MX records, the MX ports and the primary");
   verb->footer(
+      "A new domain needs --primary. Until it has a recipient list, the primary is asked about\n"
+      "its recipients. `--contact ''` removes the contact.\n"
       "Afterwards the domain is checked as by `holdfast domain check`. A failure is only a "
       "warning.\n"
       "Examples:\n"
       "  holdfast hosted add example.com --primary '[mail.example.com]' --profile backup\n"
-      "  holdfast hosted add example.com --primary '[192.0.2.25]' --contact it@example.org "
-      "--force");
-  session.OnChange(verb, [&session, request, no_check] {
+      "  holdfast hosted add example.com --contact it@example.org --force");
+  session.OnChange(verb, [&session, verb, request, no_check] {
+    if (!request->replace() && verb->count("--primary") == 0) throw CLI::RequiredError("--primary");
+    if (!KeepUnnamedSettings(session, *verb, request->mutable_domain())) return;
     admin::HostedChangeResponse response;
     if (!session.Call(&HostedStub::HostedAdd, *request, &response)) return;
     if (ReportListChange(session, response)) {

@@ -193,16 +193,6 @@ def a_truncated_export_changes_nothing():
         expect_said(load(node, "ann@a.test\nbob@a.test\nc@b.te", "--complete", "--skip-unhosted"), 0, "b.te")
 
 
-def a_replaced_domain_names_what_changed():
-    with started_node() as node:
-        add = ("hosted", "add", "--no-check", "a.test", "--primary", NO_PRIMARY)
-        node.cli(*add, "--profile", "backup", "--contact", "it@b.test")
-        run = node.cli(*add, "--force")
-        expect_said(run, 0, "profile was changed from backup to default", "contact was changed from it@b.test to none")
-        run = node.cli(*add, "--force", "--profile", "backup")
-        expect("changed from" not in run.stderr, run.stderr)
-
-
 def a_complete_export_removes_deleted_aliases():
     def exported():
         return node.cli("recipients", "export", "--aliases").stdout
@@ -422,5 +412,5 @@ if __name__ == "__main__":
         a_complete_export_of_recipients_skips_only_domains_with_problems, a_complete_export_removes_deleted_aliases,
         a_complete_export_removes_deleted_domains, the_primary_decides_on_bounces_to_srs_and_batv_addresses,
         a_relay_domain_is_converted_without_a_refusal,
-        a_truncated_export_changes_nothing, a_replaced_domain_names_what_changed,
+        a_truncated_export_changes_nothing,
         expansions_equal_those_of_postfix, large_postfix_maps_are_imported_as_files)]))

@@ -56,7 +56,7 @@ export function EditDomain({ settings }: { settings?: HostedDomain }) {
           ...PROFILE,
           half: true,
           initial: settings?.profile ?? "backup",
-          hint: "backup verifies recipients at the primary, default does not.",
+          hint: "Both built-in profiles ask the primary about recipients; default only until there is a list.",
         },
         contact: {
           label: "Contact",
@@ -68,7 +68,12 @@ export function EditDomain({ settings }: { settings?: HostedDomain }) {
         reason: REASON,
       }}
       command={({ domain, ...options }) =>
-        holdfast("hosted add", [domain], { ...options, force: replace })
+        holdfast("hosted add", [domain], {
+          ...options,
+          // The command keeps a contact unless it names an empty one.
+          contact: settings?.contact ? [options.contact ?? ""] : options.contact,
+          force: replace,
+        })
       }
       overrides={{ replace: "Replace its settings" }}
       run={async ({ reason, ...domain }, { overrides }) => {
