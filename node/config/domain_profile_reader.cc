@@ -1,6 +1,7 @@
 #include "node/config/domain_profile_reader.h"
 
 #include <limits>
+#include <optional>
 #include <utility>
 
 #include "base/text.h"
@@ -15,9 +16,9 @@ namespace {
 constexpr DurationBounds kProfileIntervalBounds = {absl::Seconds(1), absl::Hours(24 * 365)};
 
 void ReadProfileVerification(const ConfigScope& scope, DomainProfile* profile) {
-  if (scope.Enumerator("verify") == config::ASK_PRIMARY) {
-    profile->verify = RecipientVerification::kAskPrimary;
-  }
+  const std::optional<int> verify = scope.Enumerator("verify");
+  if (verify == config::LIST_ONLY) profile->verify = RecipientVerification::kListOnly;
+  if (verify == config::ASK_PRIMARY) profile->verify = RecipientVerification::kAskPrimary;
   scope.ReadNumber("unverified_per_hour_max", &profile->unverified_per_hour_max, 0, 1'000'000);
   scope.ReadDuration("verify_refresh", &profile->verify_refresh, kProfileIntervalBounds);
   scope.ReadDuration("verify_catch_all_interval", &profile->verify_catch_all_interval,

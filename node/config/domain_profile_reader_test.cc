@@ -21,6 +21,7 @@ TEST(DomainProfileReaderTest, AProfileHasItsOwnValuesAndTheTlsOfOutbound) {
   EXPECT_EQ(profile.unverified_per_hour_max, 0u);
   EXPECT_EQ(profile.tls, TlsPolicy::kEncrypt);
   EXPECT_EQ(profiles.at("default").tls, TlsPolicy::kEncrypt);
+  EXPECT_EQ(profiles.at("default").verify, RecipientVerification::kListOrPrimary);
 }
 
 TEST(DomainProfileReaderTest, AProfileCanDescribeItsPrimaryFromLevelFour) {

@@ -37,11 +37,11 @@ void FillHostedSettings(const HostedDomain& domain, admin::HostedDomain* out) {
   out->set_contact(domain.contact);
 }
 
-void FillHostedProfile(const DomainProfile& profile, admin::HostedProfile* out) {
+void FillHostedProfile(const HostedDomain& domain, bool has_list, admin::HostedProfile* out) {
+  const DomainProfile& profile = *domain.profile;
   out->set_name(profile.name);
   out->set_built_in(profile.built_in);
-  out->set_verify(profile.verify == RecipientVerification::kAskPrimary ? "ASK_PRIMARY"
-                                                                       : "LIST_ONLY");
+  out->set_verify(IsVerified(domain, domain.name, has_list) ? "ASK_PRIMARY" : "LIST_ONLY");
   out->set_dsn(profile.dsn == ProfileDsn::kAlways ? "ALWAYS" : "AUTHENTICATED");
   out->set_expiry(DurationText(profile.expiry));
   out->set_queue_bytes_max(profile.queue_bytes_max);
@@ -58,10 +58,10 @@ std::vector<std::string> HostedNotes(const PolicySnapshot& policy, const HostedD
                                      admin::HostedDomainState& state) {
   std::vector<std::string> notes;
   if (AcceptsEveryAddress(domain, state)) {
-    AddHostedNote("Every address is accepted.",
-                  {"recipients import", {}, {{"domain", domain.name}}},
-                  " Run `holdfast recipients import`, or use a profile with verify: ASK_PRIMARY.",
-                  &state, &notes);
+    AddHostedNote(
+        "Every address is accepted.", {"recipients import", {}, {{"domain", domain.name}}},
+        " Run `holdfast recipients import`, or remove verify: LIST_ONLY from its profile.", &state,
+        &notes);
   }
   if (!domain.has_primary() && state.aliases() == 0) {
     AddHostedNote("It has no aliases yet, so only its postmaster is accepted.",
@@ -129,31 +129,13 @@ class HostedService final : public AdminMethods<admin::Hosted> {
   absl::Status Add(const AdminCall& call, const admin::HostedAddRequest& request,
                    admin::HostedChangeResponse* response) {
     HOLDFAST_ASSIGN_OR_RETURN(const HostedCall change, BeginChange(call, request.reason()));
-    HOLDFAST_RETURN_IF_ERROR(editor_.Add(change, request, response));
-    if (response->unchanged() == 0) NoteOpenDomain(request.domain(), response);
-    return absl::OkStatus();
+    return editor_.Add(change, request, response);
   }
 
   absl::Status Load(const AdminCall& call, const admin::HostedLoadRequest& request,
                     admin::HostedChangeResponse* response) {
     HOLDFAST_ASSIGN_OR_RETURN(const HostedCall change, BeginChange(call, request.reason()));
     return editor_.Load(change, request, response);
-  }
-
-  // The default profile verifies no recipient, which its name does not suggest.
-  void NoteOpenDomain(const admin::HostedDomain& given,
-                      admin::HostedChangeResponse* response) const {
-    if (!given.profile().empty() && given.profile() != kDefaultProfile) return;
-    const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-    const absl::StatusOr<const HostedDomain*> domain = FindHostedDomain(*policy, given.domain());
-    admin::HostedDomainState state;
-    if (!domain.ok() || !AddListSizes(**domain, &state).ok() ||
-        !AcceptsEveryAddress(**domain, state))
-      return;
-    response->add_notes(
-        format("every address of {} is accepted, because the profile `default` does not verify "
-               "recipients; use the profile `backup`, or import the recipients",
-               (*domain)->name));
   }
 
   // Changes are validated against this node's copy of the tables, which must be current.
@@ -254,7 +236,7 @@ class HostedService final : public AdminMethods<admin::Hosted> {
     admin::HostedDomainState& state = *response->mutable_state();
     state = Summary(*domain);
     HOLDFAST_RETURN_IF_ERROR(AddListSizes(*domain, &state));
-    FillHostedProfile(*domain->profile, response->mutable_profile());
+    FillHostedProfile(*domain, state.has_recipient_list(), response->mutable_profile());
     std::vector<std::string> notes = HostedNotes(*policy, *domain, state);
     for (HostedStateSource* source : parts_.hooks.state_sources()) {
       source->Describe(*domain, call.deadline, &state, &notes);

@@ -158,10 +158,11 @@ absl::Status DomainEditor::Add(const HostedCall& call, const admin::HostedAddReq
     if (request.domain().profile().empty())
       note("profile", before->profile_name, settings.profile_name);
     if (request.domain().contact().empty()) note("contact", before->contact, settings.contact);
-    const DomainProfile& profile =
-        policy->settings().domain_profiles->by_name.at(settings.profile_name);
-    if (settings.has_primary() && before->profile->verify == RecipientVerification::kAskPrimary &&
-        profile.verify != RecipientVerification::kAskPrimary) {
+    HostedDomain after = *before;
+    after.profile = std::make_shared<const DomainProfile>(
+        policy->settings().domain_profiles->by_name.at(settings.profile_name));
+    if (settings.has_primary() && IsVerified(tables_.reader(), *before, change.first) &&
+        !IsVerified(tables_.reader(), after, change.first)) {
       response->add_notes(
           format("recipients are no longer verified at the primary, because the profile {} lacks "
                  "verify: ASK_PRIMARY",

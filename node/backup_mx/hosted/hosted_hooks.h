@@ -29,8 +29,8 @@ namespace holdfast::node {
 class PolicySnapshot;
 class TableBatch;
 
-// An address that is in no list of a domain whose profile has `verify: ASK_PRIMARY`, an address in
-// a subdomain that it includes, or the SRS or BATV address of a bounce.
+// An address that is in no list of a verified domain or subdomain (IsVerified() in
+// hosted_tables.h), or the SRS or BATV address of a bounce.
 struct UnknownRecipient {
   std::shared_ptr<const PolicySnapshot> policy;
   const HostedDomain* domain = nullptr;  // Lives as long as `policy`.

@@ -166,7 +166,7 @@ bool AsksPrimary(const RecipientQuery& query, const Resolution& found, const Pol
                  const TableReader& reader, RecipientDecision* decision) {
   const smtp::Path& target = found.targets.front();
   const HostedDomain& domain = *policy.Accepting(target.domain_key);
-  if (IsVerified(domain, target.domain_key)) return true;
+  if (IsVerified(domain, target.domain_key, found.has_list)) return true;
   if (!found.has_list || !domain.has_primary() || (query.sender != "" && !query.explain) ||
       !IsSignedReturnPath(target, policy, reader))
     return false;

@@ -4,7 +4,8 @@
 //   the address, after aliases           untrusted client                 trusted client
 //   in a recipient list, or postmaster   accepted                         accepted
 //   unlisted, with ASK_PRIMARY           as the RecipientVerifier says    accepted
-//   unlisted, domain without a list      accepted                         accepted
+//   unlisted, domain without a list      as the RecipientVerifier says    accepted
+//     with LIST_ONLY                     accepted                         accepted
 //   unlisted otherwise                   550 5.1.1, or 450 by the profile accepted
 //     if a directory's copy is stale     451 4.3.0                        accepted
 //   in an included subdomain             as the RecipientVerifier says    accepted

@@ -61,9 +61,22 @@ TEST_F(HostedRecipientsTest, TheListDecidesForUntrustedClients) {
   EXPECT_EQ(Rcpt("PostMaster@a.example"), "250");
   EXPECT_EQ(Rcpt("carol@a.example"), "550");
   EXPECT_EQ(Rcpt("carol@a.example", /*trusted=*/true), "250");
-  EXPECT_EQ(Rcpt("anybody@b.example"), "250");
   EXPECT_EQ(Rcpt("alice@c.example"), "not hosted");
   EXPECT_TRUE(verified_.empty());
+}
+
+TEST_F(HostedRecipientsTest, ThePrimaryDecidesUntilThereIsAList) {
+  primary_says_ = smtp::Reply(550, {5, 1, 1}, "Unknown");
+  EXPECT_EQ(Rcpt("typo@b.example"), "550");
+  EXPECT_EQ(Rcpt("typo@b.example", /*trusted=*/true), "250");
+  EXPECT_TRUE(
+      IsVerified(fake_.store.reader(), *policy_.Current()->Hosted("b.example"), "b.example"));
+  primary_says_.reset();
+  Load({List("b.example", {"eve"})});
+  EXPECT_EQ(Rcpt("typo@b.example"), "550");
+  EXPECT_EQ(verified_, std::vector<std::string>{"typo@b.example"});
+  EXPECT_FALSE(
+      IsVerified(fake_.store.reader(), *policy_.Current()->Hosted("b.example"), "b.example"));
 }
 
 TEST_F(HostedRecipientsTest, ANodeThatMayBeBehindNeverRefusesPermanently) {

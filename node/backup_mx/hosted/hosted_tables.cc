@@ -104,6 +104,13 @@ absl::StatusOr<bool> IsListedRecipient(const TableReader& reader, std::string_vi
   return found.row.has_value();
 }
 
+bool IsVerified(const TableReader& reader, const HostedDomain& domain, std::string_view name) {
+  if (IsVerified(domain, name, /*has_list=*/true)) return true;
+  if (!IsVerified(domain, name, /*has_list=*/false)) return false;
+  const auto list = reader.FindList(kRecipientsTable, name);
+  return !list.ok() || !list->has_value();
+}
+
 std::string ListDomainOf(const HostedDomain& domain, std::string_view address) {
   if (!domain.profile->include_subdomains) return domain.name;
   const std::string name = smtp::DomainKey(address.substr(address.rfind('@') + 1)).value_or("");

@@ -53,9 +53,14 @@ absl::StatusOr<bool> IsListedRecipient(const TableReader& reader, std::string_vi
                                        std::string_view local_part, std::string_view delimiter);
 
 // Whether unlisted addresses at `name`, which is `domain` or one of its subdomains, are verified.
-inline bool IsVerified(const HostedDomain& domain, std::string_view name) {
-  return domain.profile->verify == RecipientVerification::kAskPrimary || name != domain.name;
+// `has_list`: `name` has a recipient list.
+inline bool IsVerified(const HostedDomain& domain, std::string_view name, bool has_list) {
+  const RecipientVerification verify = domain.profile->verify;
+  return verify == RecipientVerification::kAskPrimary || name != domain.name ||
+         (verify == RecipientVerification::kListOrPrimary && !has_list);
 }
+// The same, if it is not known yet whether there is a list. One that cannot be read is absent.
+bool IsVerified(const TableReader& reader, const HostedDomain& domain, std::string_view name);
 
 // The name of the lists for an address of `domain`: that of its subdomain, if it is in one.
 std::string ListDomainOf(const HostedDomain& domain, std::string_view address);

@@ -419,7 +419,7 @@ absl::Status EditRecipients(TableStore& tables, const PolicySnapshot& policy,
     const uint64_t before = change.entries_before();
     absl::Status warning = CheckShrinking(domain, before, before - change.removed());
     if (change.first_list() &&
-        policy.Accepting(domain)->profile->verify == RecipientVerification::kListOnly) {
+        policy.Accepting(domain)->profile->verify != RecipientVerification::kAskPrimary) {
       warning = NeedsForceOr(
           format("{} has no recipient list yet, so all its other addresses would be refused; "
                  "load the whole list",

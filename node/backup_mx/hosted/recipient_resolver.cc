@@ -224,7 +224,7 @@ std::vector<smtp::Path> RelayOnlyTargets(const smtp::Path& address, const Policy
 absl::StatusOr<bool> IsRefusedByList(const smtp::Path& address, const PolicySnapshot& policy,
                                      const TableReader& reader) {
   const HostedDomain* const domain = policy.hosted_domains()->Find(address.domain_key);
-  if (domain == nullptr || domain->profile->verify != RecipientVerification::kListOnly ||
+  if (domain == nullptr || domain->profile->verify == RecipientVerification::kAskPrimary ||
       smtp::IsPostmaster(address.local_part)) {
     return false;
   }

@@ -59,7 +59,8 @@ struct VerificationFacts {
   std::optional<CatchAllCheck> check;
   std::string profile = {};
   bool returning = false;
-  bool any_5xx = false;  // DomainProfile::verify_any_5xx.
+  bool any_5xx = false;       // DomainProfile::verify_any_5xx.
+  bool is_list_only = false;  // The primary is asked only about its own return paths.
   // For a subdomain: the hosted domain that includes it, and whether that has room for its rows.
   std::string parent = {};
   bool parent_has_room = true;

@@ -138,7 +138,8 @@ VerificationFacts Verifier::ReadFacts(const HostedDomain& domain, const std::str
       .check = row ? CatchAllCheck::Decode(*row) : std::nullopt,
       .profile = domain.profile->name,
       .returning = parts_.outages.StateOf(domain.primary)->phase == PrimaryPhase::kReturning,
-      .any_5xx = domain.profile->verify_any_5xx};
+      .any_5xx = domain.profile->verify_any_5xx,
+      .is_list_only = !IsVerified(parts_.tables.reader(), domain, name)};
   if (name == domain.name) return facts;
   facts.parent = domain.name;
   const auto known = parts_.tables.reader().FindList(kSubdomainsTable, domain.name);
@@ -259,10 +260,8 @@ void Verifier::Probe(const Policy& policy, const HostedDomain& domain, Verificat
 void Verifier::Learn(const ProbePlan& plan, const RcptProbeResult& result,
                      VerificationFacts* facts) {
   const bool accepted_all = VerificationCore::AcceptsAll(*facts);
-  const Policy policy = parts_.policy.Current();
-  const HostedDomain* const domain = policy->Hosted(facts->name);
   // Only short-lived return paths are probed there, and nothing would refresh their rows.
-  const bool is_list_only = domain != nullptr && !IsVerified(*domain, facts->name);
+  const bool is_list_only = facts->is_list_only;
   {
     MutexLock lock(mutex_);
     VerifiedRowChanges rows = core_.Learn(*facts, plan, result, Now());
@@ -326,14 +325,15 @@ void Verifier::Reply(const Client& client, const VerificationFacts& facts,
 void Verifier::Describe(const HostedDomain& domain, absl::Time /*deadline*/,
                         admin::HostedDomainState* state, std::vector<std::string>* notes) {
   std::vector<std::string> names = ReadSubdomains(domain);
-  if (IsVerified(domain, domain.name)) names.push_back(domain.name);
+  const bool is_verified = IsVerified(domain, domain.name, state->has_recipient_list());
+  if (is_verified) names.push_back(domain.name);
   uint64_t confirmed = 0;
   for (const std::string& name : names) {
     const auto list = parts_.tables.reader().FindList(kVerifiedTable, name);
     if (list.ok() && list->has_value()) confirmed += (*list)->rows;
   }
   state->set_verified_recipients(confirmed);
-  if (!IsVerified(domain, domain.name)) return;
+  if (!is_verified) return;
   const VerificationFacts facts = ReadFacts(domain, domain.name);
   state->set_primary_accepts_all(VerificationCore::AcceptsAll(facts));
   for (const std::string& note : VerificationNotes(facts, confirmed, state->has_recipient_list())) {

@@ -20,9 +20,10 @@ constexpr size_t kRefreshPageRows = 200;
 constexpr absl::Duration kUncheckedRetry = absl::Minutes(5);
 constexpr absl::Duration kUncheckedLifetime = absl::Hours(2);
 
-const HostedDomain* VerifiedDomain(const PolicySnapshot& policy, std::string_view name) {
+const HostedDomain* VerifiedDomain(const TableReader& reader, const PolicySnapshot& policy,
+                                   std::string_view name) {
   const HostedDomain* const domain = policy.Accepting(name);
-  return domain != nullptr && IsVerified(*domain, name) ? domain : nullptr;
+  return domain != nullptr && IsVerified(reader, *domain, name) ? domain : nullptr;
 }
 
 // The time between two passes: a small part of the shortest interval that a profile has.
@@ -38,7 +39,9 @@ absl::Duration RefreshPassPause(const PolicySnapshot& policy) {
 }  // namespace
 
 void Verifier::OnAttempt(const AttemptTask& task, const AttemptReport& report) {
-  if (VerifiedDomain(*task.policy, task.destination) == nullptr) return;
+  // This thread must not read the disk, so domains with a recipient list are left out later.
+  const HostedDomain* const domain = task.policy->Accepting(task.destination);
+  if (domain == nullptr || !IsVerified(*domain, task.destination, /*has_list=*/false)) return;
   const bool by_fallback = task.policy->RouteFor(task.destination).is_fallback;
   MutexLock lock(mutex_);
   for (size_t i = 0; i < task.recipients.size() && i < report.outcomes.size(); ++i) {
@@ -64,7 +67,8 @@ bool Verifier::RecheckDenied() {
       if (denied_.empty()) break;
       denied = std::move(denied_.extract(denied_.begin()).value());
     }
-    const HostedDomain* const domain = VerifiedDomain(*policy, denied.first);
+    const HostedDomain* const domain =
+        VerifiedDomain(parts_.tables.reader(), *policy, denied.first);
     if (domain == nullptr) continue;
     const AddressQuery query = ReadAddress(*domain, denied.first, denied.second);
     const auto& confirmed = query.confirmed ? query.confirmed : query.base_confirmed;
@@ -89,7 +93,7 @@ void Verifier::LearnDeliveries() {
   const Policy policy = parts_.policy.Current();
   const VerificationTime now = Now();
   for (const auto& [name, spelling] : delivered) {
-    const HostedDomain* const domain = VerifiedDomain(*policy, name);
+    const HostedDomain* const domain = VerifiedDomain(parts_.tables.reader(), *policy, name);
     if (domain == nullptr || smtp::IsPostmaster(spelling)) continue;
     const AddressQuery query = ReadAddress(*domain, name, spelling);
     // A listed address needs no second row. It must also be unknown again once it is unlisted.
@@ -116,7 +120,7 @@ bool Verifier::CheckForDeliveries() {
   for (auto entry = unchecked_.begin();
        entry != unchecked_.end() && domains_read < kRefreshDomainsPerJobMax;) {
     auto& [name, unchecked] = *entry;
-    const HostedDomain* const domain = VerifiedDomain(*policy, name);
+    const HostedDomain* const domain = VerifiedDomain(parts_.tables.reader(), *policy, name);
     if (domain != nullptr && now.since_boot - unchecked.since < kUncheckedLifetime) {
       // The result of its probe is looked up once at the next step, and then at each retry.
       const bool may_probe = now.since_boot >= unchecked.probe_at;
@@ -184,7 +188,8 @@ void Verifier::Upkeep() {
 void Verifier::BeginPass(Policy policy) {
   DropUnhosted(*policy);
   for (const HostedDomain* domain : policy->hosted_domains()->Sorted()) {
-    if (IsVerified(*domain, domain->name)) pass_.domains.push_back(domain->name);
+    if (IsVerified(*domain, domain->name, /*has_list=*/false))
+      pass_.domains.push_back(domain->name);
     for (std::string& name : ReadSubdomains(*domain)) pass_.domains.push_back(std::move(name));
   }
   pass_.policy = std::move(policy);
@@ -202,7 +207,7 @@ void Verifier::ContinuePass() {
       return;
     }
     const std::string& name = pass_.domains[pass_.next_domain];
-    const HostedDomain* domain = VerifiedDomain(*policy, name);
+    const HostedDomain* domain = VerifiedDomain(parts_.tables.reader(), *policy, name);
     if (domain != nullptr) {
       MutexLock lock(mutex_);
       if (found_away_.contains(domain->primary)) domain = nullptr;

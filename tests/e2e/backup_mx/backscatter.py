@@ -43,7 +43,7 @@ ZONE = {
     ("permerror.test", "TXT"): ["v=spf1 include:none.test +all"],
 }
 PASSING = ("pass.test", "include.test", "mx.test", "macro.test")
-FORGED = ("fail.test", "softfail.test", "neutral.test", "permerror.test", "none.test")
+NOT_PASSING = ("fail.test", "softfail.test", "neutral.test", "permerror.test", "none.test")
 REFUSING = "smtpd_recipient_restrictions = check_recipient_access static:{550 5.1.1 no such user}\n" \
            "smtpd_error_sleep_time = 0\n"
 
@@ -84,8 +84,8 @@ class World:
         expect_equal([sender for sender in senders if self.dsns_to(sender)], [], "senders who got a DSN")
 
 
-def forged_senders_get_nothing(at, messages):
-    senders = [f"victim@{domain}" for domain in FORGED]
+def guessed_addresses_cause_nothing(at, messages):
+    senders = [f"victim@{domain}" for domain in NOT_PASSING]
     with concurrent.futures.ThreadPoolExecutor(len(senders)) as pool:
         ids = list(pool.map(lambda n: at.send(senders[n], "nobody@refused.test", node=n % 3,
                                               count=messages // len(senders)), range(len(senders))))
@@ -107,7 +107,7 @@ def withheld_mail_is_kept(at):
 
 
 def results_agree_with_pyspf(at):
-    for domain in (*PASSING, *FORGED):
+    for domain in (*PASSING, *NOT_PASSING):
         text = at.trace(at.send(f"anna@{domain}", "anna@taken.test"), "accepted")
         expect_equal(re.findall(r"SPF (\w+)", text), [spf_oracle.ask_pyspf(ZONE, CLIENT, domain)], domain)
 
@@ -185,13 +185,15 @@ def world():
                         'outbound { pause_when_refused: false }\nretry { waits: ["1s", "2s"] }\n'
                         'destinations { destination: "down.test" retry { delay_notice_after: "1s" } }\n'
                         'domain_profiles { name: "brief" expiry: "1s" }\n'
+                        'domain_profiles { name: "open" verify: LIST_ONLY }\n'
                         + guide.block(harness.ROOT / "docs/guides/backscatter.md", "dsn: ALWAYS"))
         at = World(made.cluster, made.sink)
-        for domain, port, profile in (("refused.test", postfix.port, "default"),
+        for domain, port, profile in (("refused.test", postfix.port, "open"),
                                       ("always.test", postfix.port, "notify"),
                                       ("down.test", harness.free_port(), "default"),
                                       ("brief.test", harness.free_port(), "brief")):
             at.cli("hosted", "add", "--no-check", domain, "--primary", f"[127.0.0.1]:{port}", "--profile", profile)
+        at.cli("recipients", "add", "nobody@always.test", "--force")
         for node in made.nodes:
             wait_until(lambda node=node: "brief.test" in node.cli("hosted", "list").stdout, SECONDS, "the domains")
         yield at
@@ -204,7 +206,8 @@ def main():
     netns.require()
     counter = Cases(options.only)
     with world() as at, counter.story():
-        counter.run("forged senders get no DSN", forged_senders_get_nothing, at, options.messages)
+        counter.run("guessed addresses cause no DSN without an SPF pass", guessed_addresses_cause_nothing, at,
+                    options.messages)
         counter.run("mail whose sender was not told can be redelivered", withheld_mail_is_kept, at)
         counter.run("the SPF results agree with pyspf", results_agree_with_pyspf, at)
         counter.run("a sender who passed SPF gets the header only", authenticated_sender_gets_the_header, at)

@@ -177,6 +177,8 @@ def dsns_name_the_alias_and_need_spf(world):
         world.send([CHAIR], message("forged"), source=FORGER)
         world.send([CHAIR], message("genuine"))
         dsn = dsn_about(world, "genuine").content.decode()
+        world.send([CHAIR], message("without SPF"), sender="joe@mx.author.example", source=FORGER)
+        dsn_about(world, "without SPF")
         world.wait_idle()
     expect(f"Final-Recipient: rfc822; {CHAIR}" in dsn and "no such user" in dsn, dsn)
     expect("anna" not in dsn and "mail.example" not in dsn.lower(), f"the target is private: {dsn}")
@@ -267,7 +269,9 @@ def emergency_copies_pass_spf(world):
 
 def the_end_of_verification_is_noted(world):
     add = ("hosted", "add", "mixed.example", "--primary", "[198.18.97.2]", "--no-check", "--force", "--profile")
-    for profile, is_noted in (("backup", False), ("members", True), ("default", False)):
+    world.node.cli(*add, "backup")
+    world.node.cli("recipients", "add", "ann@mixed.example")
+    for profile, is_noted in (("members", True), ("default", False), ("backup", False)):
         said = world.node.cli(*add, profile)
         expect_equal("no longer verified" in said.stdout + said.stderr, is_noted, f"the note for {profile}")
     world.node.cli("hosted", "remove", "mixed.example", "--reason", "test")

@@ -27,6 +27,8 @@ USERS = [f"user{number}@{domain}" for number in range(15) for domain in (DOMAIN,
 # With ALWAYS, each final refusal would show as a bounce at the sink `outside`.
 QUICK = 'dsn: ALWAYS down_after: "2s" probe_interval: "1s" ramp_interval: "1s"'
 HOURLY = ("1h",)
+# Every address is accepted, and no probe for one reaches the primary.
+UNVERIFIED = "verify: LIST_ONLY "
 
 
 def queue_mail(world, count, recipients=USERS, prefix="m"):
@@ -222,7 +224,7 @@ def lost_without_an_outage():
 
 def forgotten_domain():
     """Postfix denies relaying for one of two domains."""
-    with World(profile=QUICK.replace('"2s"', '"1h"'), users=USERS, retry_waits=HOURLY) as world:
+    with World(profile=UNVERIFIED + QUICK.replace('"2s"', '"1h"'), users=USERS, retry_waits=HOURLY) as world:
         said = world.node.cli("hosted", "add", SECOND, "--primary", world.primary_address, "--contact", USERS[0]).stderr
         expect("is on the same primary" in said, f"no note about the contact: {said}")
         world.host(SECOND, "--contact", CONTACT)
@@ -252,7 +254,7 @@ def only_spam_waits():
 
 def gentle_return():
     """Three nodes share the first two connections, the oldest mail goes first, and the limit doubles."""
-    profile = 'down_after: "1s" probe_interval: "1s" ramp_interval: "{}"'
+    profile = UNVERIFIED + 'down_after: "1s" probe_interval: "1s" ramp_interval: "{}"'
     with World(nodes=3, profile=profile.format("1h"), postfix_primary=False, retry_waits=HOURLY,
                steady_leaders=False) as world:
         wait_hosted(world, DOMAIN)
@@ -288,7 +290,7 @@ def fetchmail(world, domain):
 
 def etrn_by_fetchmail():
     """No probe is due within the test, so only ETRN can make the mail arrive."""
-    with sink.Sink() as other, World(profile='probe_interval: "1h"', retry_waits=HOURLY) as world:
+    with sink.Sink() as other, World(profile=UNVERIFIED + 'probe_interval: "1h"', retry_waits=HOURLY) as world:
         world.host(SECOND, primary=f"[127.0.0.1]:{other.port}")
         world.host("idle.test")
         code, text = etrn(world, "idle.test")

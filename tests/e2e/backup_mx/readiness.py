@@ -25,6 +25,8 @@ DOMAINS = [f"d{number:02}.test" for number in range(60)]
 class Cluster(cluster.Cluster):
     def make_node(self, options):
         return chaos_world.Node(options, harness.find_binary("ops/chaos/fault_shim.so"))
+# Only the readiness check connects to the primary.
+UNVERIFIED = 'domain_profiles { name: "default" verify: LIST_ONLY }\n'
 
 
 class Site:
@@ -40,7 +42,7 @@ class Site:
         self.primary = stack.enter_context(
             hosted_world.Primary(self.mailboxes.port, [f"postmaster@{domain}" for domain in DOMAINS], DOMAINS))
         options = harness.NodeOptions(
-            routes={"*": f"[127.0.0.1]:{self.mailboxes.port}"},
+            routes={"*": f"[127.0.0.1]:{self.mailboxes.port}"}, policy_extra=UNVERIFIED,
             node_extra=f'resolver {{ forwarders: "127.0.0.1:{dns.port}" }}')
         self.cluster = stack.enter_context(Cluster(3, options))
         self.cluster.start()
@@ -67,14 +69,14 @@ class Site:
     def hosted_add_warns_and_succeeds(self):
         run = self.add()
         expect_equal(run.stdout, f"{DOMAINS[0]} was added\n", "the output")
-        for words in ("every address of d00.test is accepted", "no MX record leads to this cluster", "own_hosts",
+        for words in ("no MX record leads to this cluster", "own_hosts",
                       "d00.test. IN MX 30 node3.test.", "accepts postmaster@d00.test", "d00.test is not ready"):
             expect(words in run.stderr, f"{words!r} in: {run.stderr}")
         expect("MX" not in self.add("--no-check").stderr, "a check despite --no-check")
         expect_equal(self.problems(), [], "problems before DNS can have been published")
 
     def a_declared_filter_passes(self):
-        self.node.apply_policy(policy_extra='own_hosts: "filter.test"')
+        self.node.apply_policy(policy_extra=UNVERIFIED + 'own_hosts: "filter.test"')
         expect_equal(re.findall(r"^\S+", self.node.cli("domain", "check", DOMAINS[0]).stdout, re.M), ["ok"] * 3,
                      "the verdicts")
 

@@ -119,7 +119,8 @@ def judge_access(offer: Offer, old: Outcome, new: Outcome, lost: list[dict], rel
     said = "\n".join(setting["text"] for setting in lost)
     if new.reply and LOST_ALIAS.search(said_of_alias(offer, lost)):
         return "alias not converted, as reported"
-    if new.reply and not old.arrival and offer.recipient.endswith(configurations.ALIAS_DOMAIN):
+    is_verified = offer.recipient.startswith(configurations.GHOST) and ".1.1 " in new.reply
+    if new.reply and not old.arrival and (is_verified or offer.recipient.endswith(configurations.ALIAS_DOMAIN)):
         return "refused instead of bounced"
     if new.reply:
         is_reported = "not trusted" in said or any(ACCESS_SETTING.fullmatch(one["name"]) for one in lost)

@@ -20,9 +20,11 @@ from same_mail_outcome import Delivery, masked
 
 CLIENTS = 4
 UNATTRIBUTED = -1  # In place of a draw's number.
+# With LIST_ONLY, no probe counts as a delivery.
 POLICY = f"""
 trusted_networks: "127.0.0.0/8" trusted_networks: "{draws.TRUSTED_NETWORK}"
 postmaster_address: "operator@outside.test"
+domain_profiles {{ name: "default" verify: LIST_ONLY }}
 """
 ALIASES = f"team@{draws.LISTED} alice@{draws.LISTED}, bob@{draws.LISTED}\n@{draws.RENAMED} @{draws.LISTED}\n"
 

@@ -10,7 +10,7 @@ const listed = async (cluster) =>
   (await cluster.cli("recipients", "export", DOMAIN)).replaceAll(`@${DOMAIN}\n`, " ").trim();
 
 async function editRecipients(user, cluster) {
-  await user.sees(/^Every address is accepted\.$/);
+  await user.sees(/^(Only addresses that were seen here are verified|The primary \S+ accepts)/);
   await user.click("Add addresses");
   await user.fill("Addresses", `Jane Doe <jane@${DOMAIN}>\nold, #sales, typo`);
   await user.click("Add");

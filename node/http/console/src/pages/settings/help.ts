@@ -283,7 +283,7 @@ export const HELP: Record<string, Record<string, Help>> = {
   },
   DomainProfile: {
     name: NAME,
-    verify: "How the nodes know which mailboxes exist.",
+    verify: ["How the nodes know which mailboxes exist.", "The list, or without one the primary"],
     unverified_per_hour_max: "New addresses that a domain accepts while its primary is down.",
     verify_refresh: "How often the primary is asked again about a known address.",
     verify_catch_all_interval: "How often to test whether the primary accepts any address.",
@@ -356,7 +356,7 @@ export const HELP: Record<string, Record<string, Help>> = {
     ASK_PRIMARY: "The primary is asked about unlisted addresses, and its answers are remembered.",
   },
   DsnPolicy: {
-    AUTHENTICATED: "Forged senders get no bounces, which protects your reputation.",
+    AUTHENTICATED: "Forged senders and spam cause no bounces, which protects your reputation.",
     ALWAYS: "Also senders who may be forged.",
   },
   Stream: {
