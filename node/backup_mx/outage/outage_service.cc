@@ -190,6 +190,14 @@ bool OutageService::IsKnown(const HostedDomain& domain, std::string_view address
 bool OutageService::WasKnown(const HostedDomain& domain,
                              const command::Recipient& recipient) const {
   if (IsKnown(domain, recipient.address())) return true;
+  // Where the list decides, it had the address on arrival, or that is a return path of the primary.
+  const TableReader& reader = parts_.tables.reader();
+  if (domain.profile->verify != RecipientVerification::kAskPrimary &&
+      !recipient.address().contains('=') &&
+      reader.FindList(kRecipientsTable, ListDomainOf(domain, recipient.address()))
+          .value_or(std::nullopt)) {
+    return true;
+  }
   // A client may send any ORCPT, so it counts only if it leads to this recipient.
   const auto original = smtp::ParseOriginalRecipient(recipient.orcpt(), /*smtputf8=*/true);
   smtp::PathRules rules;
@@ -198,7 +206,7 @@ bool OutageService::WasKnown(const HostedDomain& domain,
       smtp::ParseMailbox(original ? original->address : recipient.address(), rules).path;
   if (!written) return false;
   const absl::StatusOr<Resolution> found =
-      ResolveRecipient(*written, *parts_.policy.Current(), StoredLists(parts_.tables.reader()));
+      ResolveRecipient(*written, *parts_.policy.Current(), StoredLists(reader));
   return found.ok() && !found->unlisted &&
          std::ranges::any_of(found->targets, [&recipient](const smtp::Path& target) {
            return smtp::EqualsIgnoreCase(target.mailbox(), recipient.address());

@@ -48,7 +48,8 @@ class OutageService {
   void OnVerdict(const AttemptVerdict& verdict);
   // Whether the address is listed or verified. Reads tables.
   bool IsKnown(const HostedDomain& domain, std::string_view address) const;
-  // The same for an accepted recipient, which is also known as postmaster or an alias's target.
+  // The same for an accepted recipient, which is also known as postmaster, as an alias's target,
+  // or if it has since left the list that admitted it.
   bool WasKnown(const HostedDomain& domain, const command::Recipient& recipient) const;
 
  private:

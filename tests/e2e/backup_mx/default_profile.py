@@ -92,6 +92,16 @@ def only_guessed_addresses_are_evidence():
         expect_told(world, ["typo@pass.test", "alias@none.test"])
 
 
+def a_deleted_mailbox_was_known():
+    with hosting() as (world, _):
+        world.load_recipients([f"ann@{DOMAIN}", f"left@{DOMAIN}"])
+        world.node.cli("destination", "pause", DOMAIN, "--for", "1h", "--reason", "a test")
+        send(world, "friend@none.test", "left")
+        world.node.cli("recipients", "remove", f"left@{DOMAIN}", "--force")
+        world.node.cli("destination", "resume", DOMAIN)
+        expect_told(world, ["friend@none.test"])
+
+
 def every_kind_of_dsn_is_sent():
     with hosting(f'destinations {{ destination: "{DOMAIN}" retry {{ delay_notice_after: "1s" }} }}') as (world, _):
         for domain in ("fail.test", "none.test"):
@@ -176,6 +186,7 @@ if __name__ == "__main__":
         ("a sender whose DNS is slow or fails is told", lambda: senders_are_told("slow.test", "servfail.test")),
         ("forgery and spam cause no DSN", forgery_and_spam_cause_no_dsn),
         ("only guessed addresses are evidence", only_guessed_addresses_are_evidence),
+        ("a deleted mailbox was known", a_deleted_mailbox_was_known),
         ("success, delay and operator DSNs are sent too", every_kind_of_dsn_is_sent),
         ("a domain without a list is verified", a_domain_without_a_list_is_verified),
         ("a moved domain keeps its settings", a_moved_domain_keeps_its_settings),
