@@ -1,10 +1,13 @@
 // Messages one by one: lists, one in full, and what leaders and snapshots ask for.
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 #include <deque>
 #include <set>
 
 #include "base/text.h"
 #include "queue/dsn/explain.h"
+#include "queue/queue_match.h"
 #include "queue/queue_view.h"
 #include "queue/state/keys.h"
 #include "queue/state/ledger.h"
@@ -17,37 +20,9 @@ namespace {
 
 constexpr size_t kUnitsMax = 20'000;  // More than a message can have.
 
-char Lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
-
-bool EqualsIgnoringCase(std::string_view a, std::string_view b) {
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [](char x, char y) { return Lower(x) == Lower(y); });
-}
-
-bool EndsWithIgnoringCase(std::string_view text, std::string_view end) {
-  return text.size() >= end.size() &&
-         EqualsIgnoringCase(text.substr(text.size() - end.size()), end);
-}
-
-// "user@example.com", "@example.com", or "<>" for none.
-bool AddressMatches(std::string_view pattern, std::string_view address) {
-  if (pattern.empty()) return true;
-  if (pattern == "<>") return address.empty();
-  if (pattern.front() == '@') return EndsWithIgnoringCase(address, pattern);
-  return EqualsIgnoringCase(pattern, address);
-}
-
 // "example.com", or ".example.com" for every domain below it.
 bool NamesOneDestination(const QueueFilter& filter) {
   return filter.destination.find_first_not_of(".@") == 0;
-}
-
-bool DestinationMatches(std::string_view pattern, std::string_view destination) {
-  if (pattern.empty()) return true;
-  if (pattern.front() == '@')
-    return EqualsIgnoringCase(pattern.substr(1), destination.substr(destination.rfind('@') + 1));
-  if (pattern.front() == '.') return EndsWithIgnoringCase(destination, pattern);
-  return EqualsIgnoringCase(pattern, destination);
 }
 
 absl::Status ReadUnits(const TablesReader& reader, const KeyRange& range, bool ended,
@@ -86,11 +61,14 @@ std::string StatusText(const rows::RecipientRow& recipient) {
 
 MessageState StateOf(const MessageView& view, absl::Time now) {
   bool running = false;
+  bool all_held = true;
   for (const UnitView& unit : view.units) {
     if (unit.in_doubt) return MessageState::kInDoubt;
-    running = running || (!unit.ended && unit.row.has_intent());
+    if (unit.ended || unit.row.held()) continue;
+    running = running || unit.row.has_intent();
+    all_held = false;
   }
-  if (view.row.held()) return MessageState::kHeld;
+  if (all_held) return MessageState::kHeld;
   const bool due = view.next_attempt && *view.next_attempt <= now;
   return running || due ? MessageState::kActive : MessageState::kDeferred;
 }
@@ -145,28 +123,6 @@ absl::StatusOr<MessageView> Load(const TablesReader& reader, const QueueId& id, 
   return view;
 }
 
-bool Matches(const MessageView& view, const QueueFilter& filter, absl::Time now) {
-  const command::Envelope& envelope = view.row.envelope();
-  if (filter.state != MessageState::kAny && filter.state != view.state) return false;
-  if (!AddressMatches(filter.sender, envelope.sender())) return false;
-  if (!filter.user.empty() && !EqualsIgnoringCase(filter.user, envelope.auth_user())) return false;
-  if (filter.is_client && !filter.is_client(envelope.client())) return false;
-  // A wrong clock may have stamped it in the future: then its age is zero.
-  const absl::Duration age = now - absl::FromUnixMicros(view.row.accepted_us());
-  if (std::max(age, absl::ZeroDuration()) < filter.age_min) return false;
-  if (filter.recipient.empty() && filter.destination.empty()) return true;
-  // One open recipient must match both conditions.
-  for (const UnitView& unit : view.units) {
-    if (unit.ended || !DestinationMatches(filter.destination, unit.row.destination())) continue;
-    for (const rows::RecipientRow& recipient : unit.row.recipients()) {
-      if (recipient.end() != rows::RecipientRow::OPEN) continue;
-      const std::string& address = envelope.recipients(recipient.recipient()).address();
-      if (AddressMatches(filter.recipient, address)) return true;
-    }
-  }
-  return false;
-}
-
 // A message stands in a list once for each of its units there; the first of them speaks for it.
 bool SpeaksForMessage(const MessageView& view, const ListKey& place, bool at_destination) {
   for (const UnitView& unit : view.units) {
@@ -185,8 +141,7 @@ std::vector<KeyRange> RangesFor(const QueueFilter& filter) {
   const bool exact = NamesOneDestination(filter);
   std::vector<KeyRange> ranges;
   if (exact) {
-    std::string destination = filter.destination;
-    std::transform(destination.begin(), destination.end(), destination.begin(), Lower);
+    const std::string destination = absl::AsciiStrToLower(filter.destination);
     for (UnitList list : lists) ranges.push_back(ListRange(list, destination));
   } else if (lists.size() == 1) {
     ranges.push_back(ListRange(lists[0]));
@@ -287,7 +242,7 @@ class Lister {
     last_ = key;
     const bool exact = NamesOneDestination(filter_);
     if (place && !IsFirstPlace(*view, *place, exact)) return true;
-    if (Matches(*view, filter_, now_)) page_.messages.push_back(*std::move(view));
+    if (MatchesFilter(*view, filter_, now_)) page_.messages.push_back(*std::move(view));
     return page_.messages.size() < page_size_;
   }
 
@@ -386,7 +341,7 @@ absl::StatusOr<MergedPage> ListOldestMessages(const std::vector<ListedGroup>& gr
         Load(*groups[lowest].reader, *last, now, groups[lowest].runs);
     if (view.status().code() == absl::StatusCode::kNotFound) continue;  // It has just ended.
     HOLDFAST_RETURN_IF_ERROR(view.status());
-    if (!Matches(*view, filter, now)) continue;
+    if (!MatchesFilter(*view, filter, now)) continue;
     page.messages[lowest].push_back(*std::move(view));
     ++found;
   }

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <map>
 
+#include "queue/queue_match.h"
 #include "queue/queue_view.h"
 #include "queue/state/keys.h"
 #include "queue/state/rows.h"
@@ -200,7 +201,7 @@ absl::StatusOr<QueueSummary> SummariseByState(const TablesReader& reader, Messag
   for (const MessageView& view : page.messages) {
     const int64_t age = absl::ToInt64Minutes(now - absl::FromUnixMicros(view.row.accepted_us()));
     for (const UnitView& unit : view.units) {
-      if (unit.ended) continue;
+      if (MatchingRecipients(view, unit, filter).empty()) continue;
       DestinationSummary& row =
           rows[by_sender ? SenderDomain(view.row.envelope().sender()) : unit.row.destination()];
       row.recipients += unit.row.recipients_open();

@@ -367,6 +367,7 @@ void ApplyStep::FinishUnit(const UnitKey& key, const UnitRow& before, const Unit
     UnitRow ended = after;
     ended.clear_intent();
     tables_.PutNew(EndedUnitKey(key), EncodeRow(ended));
+    if (before.held()) EndUnusedHold(key.queue_id, message.row);
   } else {
     EndMessage(key.queue_id, message.row, now_us);
   }

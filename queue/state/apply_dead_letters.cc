@@ -1,4 +1,5 @@
 // How dead letters are made and follow their DSNs; dead_letters.h has the rules.
+#include <set>
 #include <utility>
 
 #include "base/text.h"
@@ -50,7 +51,7 @@ DeadLetter ApplyStep::LetterOf(const MessageRow& message, const EndedRecipient& 
     return letter;
   }
   // Recovering mail in bulk must not release what a filter or an operator had stopped.
-  if (message.held()) {
+  if (ended.held) {
     letter.set_held_reason(BoundedText(message.held_reason(), kLetterReasonBytesMax));
     letter.set_held_by(message.held_by());
   }
@@ -228,14 +229,21 @@ bool ApplyStep::SettleDsn(const QueueId& dsn, const EndedRecipient& ended) {
 }
 
 void ApplyStep::PurgeDeadLetters(const QueueId& id, const MessageRow& message) {
-  for (const CopyKey& key : ListDeadLetters(tables_, id))
-    kept_.Drop(key, command::DropCopies::PURGED);
+  const auto& recipients = message.envelope().recipients();
+  std::set<std::string_view> named;
+  for (const uint32_t index : NamedRecipients()) {
+    if (std::cmp_less(index, recipients.size())) named.insert(recipients[static_cast<int>(index)].address());
+  }
+  const auto purge = [&](const CopyKey& key) {
+    if (named.empty() || named.contains(key.address)) kept_.Drop(key, command::DropCopies::PURGED);
+  };
+  for (const CopyKey& key : ListDeadLetters(tables_, id)) purge(key);
   const command::Redelivery& redelivery = message.envelope().redelivery();
   const std::optional<CopyKey> source = FromCommand(redelivery.source());
   if (!source || redelivery.redirected()) return;
   for (const CopyKey& key : ListDeadLetters(tables_, source->queue_id)) {
     const auto copy = Load<rows::CopyRow>(tables_, EncodeCopyKey(key));
-    if (copy && copy->redelivered_as() == id.text()) kept_.Drop(key, command::DropCopies::PURGED);
+    if (copy && copy->redelivered_as() == id.text()) purge(key);
   }
 }
 

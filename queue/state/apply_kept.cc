@@ -27,7 +27,7 @@ void ApplyStep::KeepCopies(const command::AttemptOutcome& outcome, const UnitRow
       KeepCopy(*QueueId::Parse(outcome.queue_id()), message,
                {row, outcome.ended_us(), said.keep_seconds(), said.failure(),
                 said.remote().empty() ? outcome.remote() : said.remote(), said.dsn_withheld(),
-                !outcome.notices().empty()});
+                !outcome.notices().empty(), /*in_doubt=*/false, before.held()});
     }
   }
 }

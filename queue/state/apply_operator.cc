@@ -15,11 +15,15 @@ namespace {
 // The outcome rule that keeps mail from a route's fallback. A reroute overrides it.
 constexpr std::string_view kFirstHopOnlyRule = "in_doubt_at_first_hop";
 constexpr uint32_t kRerouteReleasesStateVersion = 6;
+constexpr const char* kRecipientsEnded = "those recipients have ended";
 
 }  // namespace
 
 absl::Status ApplyStep::ForEach(const google::protobuf::RepeatedPtrField<std::string>& queue_ids,
                                 absl::Status (ApplyStep::*verb)(const QueueId&, MessageRow&)) {
+  if (queue_ids.size() > 1 && !NamedRecipients().empty()) {
+    return absl::InvalidArgumentError("recipients can be named for one message only");
+  }
   std::vector<absl::Status> items;
   for (const std::string& text : queue_ids) items.push_back(ForOne(text, verb));
   return TakeItems(std::move(items));
@@ -35,44 +39,48 @@ absl::Status ApplyStep::ForOne(const std::string& queue_id,
 
 absl::Status ApplyStep::HoldOne(const QueueId& id, MessageRow& message) {
   const command::Hold& hold = command_.hold();
-  if (message.held()) return absl::AlreadyExistsError("already held");
-  message.set_held(true);
-  message.set_held_reason(BoundedText(hold.reason(), kAuditTextBytesMax));
-  message.set_held_by(BoundedText(hold.actor(), kAuditTextBytesMax));
-  message.set_held_us(hold.stamped_us());
-  SaveMessage(id, message);
-  ledger_.totals().set_held_messages(ledger_.totals().held_messages() + 1);
-  for (const OpenUnit& unit : LoadOpenUnits(id, message)) {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::vector<OpenUnit> units,
+                            TakeNamedUnits(id, message, Wanted::kNotHeld, hold.stamped_us()));
+  if (units.empty()) return absl::AlreadyExistsError("already held");
+  const std::string reason = BoundedText(hold.reason(), kAuditTextBytesMax);
+  const std::string actor = BoundedText(hold.actor(), kAuditTextBytesMax);
+  // A message has one hold, which further recipients join.
+  if (!message.held()) {
+    message.set_held(true);
+    message.set_held_reason(reason);
+    message.set_held_by(actor);
+    message.set_held_us(hold.stamped_us());
+    SaveMessage(id, message);
+    ledger_.totals().set_held_messages(ledger_.totals().held_messages() + 1);
+  }
+  for (const OpenUnit& unit : units) {
     UnitRow after = unit.row;
     after.set_held(true);
     ledger_.ChangeUnit(unit.key, &unit.row, &after, hold.stamped_us());
   }
   rows::AuditRow audit = AuditOf("hold", id, message);
-  audit.set_actor(message.held_by());
-  audit.set_reason(message.held_reason());
+  audit.set_actor(actor);
+  audit.set_reason(reason);
   audit.set_stamped_us(hold.stamped_us());
   RecordAudit(std::move(audit));
   result_.events.push_back(
-      MessageHeld{FactsOf(id, message), message.held_reason(), message.held_by()});
+      MessageHeld{FactsOf(id, message), reason, actor});
   return absl::OkStatus();
 }
 
 absl::Status ApplyStep::ReleaseOne(const QueueId& id, MessageRow& message) {
   const command::Release& release = command_.release();
-  if (!message.held()) return absl::FailedPreconditionError("not held");
-  message.set_held(false);
-  message.clear_held_reason();
-  message.clear_held_by();
-  message.clear_held_us();
-  SaveMessage(id, message);
-  ledger_.totals().set_held_messages(ledger_.totals().held_messages() - 1);
-  for (const OpenUnit& unit : LoadOpenUnits(id, message)) {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::vector<OpenUnit> units,
+                            TakeNamedUnits(id, message, Wanted::kHeld, release.stamped_us()));
+  if (units.empty()) return absl::FailedPreconditionError("not held");
+  for (const OpenUnit& unit : units) {
     UnitRow after = unit.row;
     after.set_held(false);
     after.set_due_us(release.stamped_us());
     ledger_.ChangeUnit(unit.key, &unit.row, &after, release.stamped_us());
     result_.events.push_back(AttemptsAsked{unit.key, after.destination()});
   }
+  EndUnusedHold(id, message);
   rows::AuditRow audit = AuditOf("release", id, message);
   audit.set_actor(BoundedText(release.actor(), kAuditTextBytesMax));
   audit.set_reason(BoundedText(release.reason(), kAuditTextBytesMax));
@@ -90,7 +98,7 @@ absl::Status ApplyStep::Retry(const command::Retry& retry) {
                                                            std::greater_equal<>()) == ids.end();
   const std::optional<QueueId> first = ascend ? QueueId::Parse(*ids.begin()) : std::nullopt;
   const std::optional<QueueId> last = ascend ? QueueId::Parse(*ids.rbegin()) : std::nullopt;
-  if (!first || !last) return ForEach(ids, &ApplyStep::RetryOne);
+  if (!first || !last || !retry.recipients().empty()) return ForEach(ids, &ApplyStep::RetryOne);
   const std::vector<OpenUnit> scanned =
       ScanOpenUnits(*first, *last, 2 * static_cast<size_t>(ids.size()));
   std::vector<absl::Status> items;
@@ -99,15 +107,17 @@ absl::Status ApplyStep::Retry(const command::Retry& retry) {
     while (next != scanned.end() && next->key.queue_id.text() < id) ++next;
     const auto begin = next;
     while (next != scanned.end() && next->key.queue_id.text() == id) ++next;
-    const bool is_shown = begin != next && next != scanned.end() && !begin->row.held();
+    const bool is_shown = begin != next && next != scanned.end() &&
+ std::none_of(begin, next, [](const OpenUnit& unit) { return unit.row.held(); });
     items.push_back(is_shown ? RetryUnits({begin, next}) : ForOne(id, &ApplyStep::RetryOne));
   }
   return TakeItems(std::move(items));
 }
 
 absl::Status ApplyStep::RetryOne(const QueueId& id, MessageRow& message) {
-  if (message.held()) return absl::FailedPreconditionError("held");
-  return RetryUnits(LoadOpenUnits(id, message));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::vector<OpenUnit> units,
+                            TakeNamedUnits(id, message, Wanted::kNotHeld, command_.retry().stamped_us()));
+  return units.empty() ? absl::FailedPreconditionError("held") : RetryUnits(units);
 }
 
 absl::Status ApplyStep::RetryUnits(std::span<const OpenUnit> units) {
@@ -135,10 +145,9 @@ absl::Status ApplyStep::RerouteOne(const QueueId& id, MessageRow& message) {
   if (!IsDestination(reroute.destination())) {
     return absl::InvalidArgumentError("not a destination");
   }
-  const std::vector<OpenUnit> units = LoadOpenUnits(id, message);
-  for (const OpenUnit& unit : units) {
-    if (unit.row.has_intent()) return absl::FailedPreconditionError("an attempt is under way");
-  }
+  HOLDFAST_ASSIGN_OR_RETURN(const std::vector<OpenUnit> units,
+                            TakeNamedUnits(id, message, Wanted::kWithoutIntent, reroute.stamped_us()));
+  if (units.empty()) return absl::NotFoundError(kRecipientsEnded);
   for (const OpenUnit& unit : units) {
     UnitRow after = unit.row;
     after.set_destination(reroute.destination());
@@ -161,6 +170,11 @@ absl::Status ApplyStep::RerouteOne(const QueueId& id, MessageRow& message) {
 
 void ApplyStep::EndAllUnits(const QueueId& id, MessageRow& message, rows::RecipientRow::End end,
                             const rows::AuditRow& audit, int64_t now_us) {
+  EndUnits(id, message, LoadOpenUnits(id, message), end, audit, now_us);
+}
+
+bool ApplyStep::EndUnits(const QueueId& id, MessageRow& message, std::span<const OpenUnit> units,
+                rows::RecipientRow::End end, const rows::AuditRow& audit, int64_t now_us) {
   const command::Bounce& bounce = command_.bounce();  // Empty for another command.
   std::set<uint32_t> withheld;
   for (int i = 0; i < std::min(bounce.recipients_size(), bounce.dsn_withheld_size()); ++i) {
@@ -174,8 +188,10 @@ void ApplyStep::EndAllUnits(const QueueId& id, MessageRow& message, rows::Recipi
       std::max(command_.remove().keep_seconds(), command_.mailing().sweep().keep_seconds());
   command::FailureCause cause;
   cause.set_name("operator");
-  for (const OpenUnit& unit : LoadOpenUnits(id, message)) {
-    for (rows::RecipientRow recipient : unit.row.recipients()) {
+  const bool is_last = message.unit_count() == 1 || LoadOpenUnits(id).size() == units.size();
+  for (const OpenUnit& unit : units) {
+    UnitRow ended = unit.row;
+    for (rows::RecipientRow& recipient : *ended.mutable_recipients()) {
       if (recipient.end() != rows::RecipientRow::OPEN) continue;
       recipient.set_end(end);
       recipient.set_code(0);
@@ -192,11 +208,19 @@ void ApplyStep::EndAllUnits(const QueueId& id, MessageRow& message, rows::Recipi
       KeepCopy(id, message,
                {recipient, now_us, std::max(keep_all_seconds, keep_seconds[recipient.recipient()]),
                 cause, audit.actor(), withheld.contains(recipient.recipient()),
-                !bounce.notices().empty(), in_doubt});
+                !bounce.notices().empty(), in_doubt, unit.row.held()});
     }
     ledger_.ChangeUnit(unit.key, &unit.row, nullptr, now_us);
+    ended.clear_recipients_open();
+    ended.clear_intent();
+    if (!is_last) tables_.PutNew(EndedUnitKey(unit.key), EncodeRow(ended));
   }
-  EndMessage(id, message, now_us);
+  if (is_last) {
+    EndMessage(id, message, now_us);
+  } else {
+    EndUnusedHold(id, message);
+  }
+  return is_last;
 }
 
 namespace {
@@ -222,13 +246,19 @@ absl::Status ApplyStep::RemoveOne(const QueueId& id, MessageRow& message) {
   if (remove.quarantine_expired() && !IsQuarantined(message)) {
     return absl::FailedPreconditionError("not quarantined");
   }
+  const Wanted wanted = remove.quarantine_expired() ? Wanted::kHeld : Wanted::kAll;
+  HOLDFAST_ASSIGN_OR_RETURN(const std::vector<OpenUnit> units,
+                            TakeNamedUnits(id, message, wanted, remove.stamped_us()));
+  if (units.empty()) return absl::NotFoundError(kRecipientsEnded);
   if (remove.purge()) PurgeDeadLetters(id, message);
   rows::AuditRow audit = AuditOf("remove", id, message);
   audit.set_actor(BoundedText(remove.actor(), kAuditTextBytesMax));
   audit.set_reason(BoundedText(remove.reason(), kAuditTextBytesMax));
   audit.set_stamped_us(remove.stamped_us());
-  for (const OpenUnit& unit : LoadOpenUnits(id, message)) AddRecipients(message, unit.row, &audit);
-  EndAllUnits(id, message, rows::RecipientRow::REMOVED, audit, remove.stamped_us());
+  for (const OpenUnit& unit : units) AddRecipients(message, unit.row, &audit);
+  if (!EndUnits(id, message, units, rows::RecipientRow::REMOVED, audit, remove.stamped_us())) {
+    audit.set_verb("remove recipients");
+  }
   RecordAudit(std::move(audit));
   return absl::OkStatus();
 }
@@ -242,21 +272,28 @@ absl::Status ApplyStep::Bounce(const command::Bounce& bounce) {
   audit.set_actor(BoundedText(bounce.actor(), kAuditTextBytesMax));
   audit.set_reason(BoundedText(bounce.reason(), kAuditTextBytesMax));
   audit.set_stamped_us(bounce.stamped_us());
+  const std::set<uint32_t> named(bounce.recipients().begin(), bounce.recipients().end());
   std::set<uint32_t> open;
   for (const OpenUnit& unit : LoadOpenUnits(*id, *message)) {
-    // It may be delivered at this moment; a bounce would then be a lie.
-    if (unit.row.has_intent()) return absl::FailedPreconditionError("an attempt is under way");
-    AddRecipients(*message, unit.row, &audit);
     for (const rows::RecipientRow& recipient : unit.row.recipients()) {
-      if (recipient.end() == rows::RecipientRow::OPEN) open.insert(recipient.recipient());
+      if (recipient.end() != rows::RecipientRow::OPEN) continue;
+      if (bounce.partial() && !named.contains(recipient.recipient())) continue;
+      // It may be delivered at this moment; a bounce would then be a lie.
+      if (unit.row.has_intent()) return absl::FailedPreconditionError("an attempt is under way");
+      open.insert(recipient.recipient());
     }
   }
-  if (open != std::set<uint32_t>(bounce.recipients().begin(), bounce.recipients().end())) {
+  if (open.empty() || open != named) {
     return absl::FailedPreconditionError(
         "the open recipients have changed; check the message and try again");
   }
   HOLDFAST_RETURN_IF_ERROR(CheckNotices(bounce.notices()));
-  EndAllUnits(*id, *message, rows::RecipientRow::BOUNCED, audit, bounce.stamped_us());
+  HOLDFAST_ASSIGN_OR_RETURN(const std::vector<OpenUnit> units,
+                            TakeNamedUnits(*id, *message, Wanted::kAll, bounce.stamped_us()));
+  for (const OpenUnit& unit : units) AddRecipients(*message, unit.row, &audit);
+  if (!EndUnits(*id, *message, units, rows::RecipientRow::BOUNCED, audit, bounce.stamped_us())) {
+    audit.set_verb("bounce recipients");
+  }
   RecordAudit(std::move(audit));
   QueueDsns(bounce.notices(), *id);
   return absl::OkStatus();

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -61,7 +62,10 @@ class ApplyStep {
     bool dsn_withheld = false;
     bool has_dsn = false;   // The command queues a DSN about the message.
     bool in_doubt = false;  // It is removed while an intent is open.
+    bool held = false;
   };
+  // Which units a verb changes. With kWithoutIntent, one that has an intent refuses the command.
+  enum class Wanted { kAll, kHeld, kNotHeld, kWithoutIntent };
   // How an outcome stands to what the unit knows of its attempt.
   enum class OutcomeKind { kNormal, kLate };
 
@@ -120,6 +124,21 @@ class ApplyStep {
   absl::Status Bounce(const command::Bounce& bounce);
   void EndAllUnits(const QueueId& id, MessageRow& message, rows::RecipientRow::End end,
                    const rows::AuditRow& audit, int64_t now_us);
+  // Ends the message too, and returns true, if it has no other open unit.
+  bool EndUnits(const QueueId& id, MessageRow& message, std::span<const OpenUnit> units,
+                rows::RecipientRow::End end, const rows::AuditRow& audit, int64_t now_us);
+
+  // apply_recipients.cc
+  // Those to which the command is restricted; empty: it is for whole messages.
+  const google::protobuf::RepeatedField<uint32_t>& NamedRecipients() const;
+  // The wanted units of those recipients, after splitting off any others. A refusal changes nothing.
+  absl::StatusOr<std::vector<OpenUnit>> TakeNamedUnits(const QueueId& id, MessageRow& message,
+                                                       Wanted wanted, int64_t now_us);
+  // Returns the part with the named recipients.
+  OpenUnit SplitUnit(const OpenUnit& unit, const std::set<uint32_t>& named, MessageRow& message,
+                     int64_t now_us);
+  // Ends the message's hold if no open unit is held.
+  void EndUnusedHold(const QueueId& id, MessageRow& message);
 
   // apply_replays.cc
   void KeepFingerprint(const QueueId& id, const command::Fingerprint& fingerprint, int64_t now_us);

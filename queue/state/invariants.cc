@@ -234,6 +234,7 @@ class Checker {
     std::map<QueueId, std::multiset<uint32_t>> recipients;
     std::map<QueueId, uint32_t> units;
     std::set<QueueId> alive;
+    std::set<QueueId> held;
     for (const auto* family : {&open_, &ended_}) {
       for (const auto& [key, row] : *family) {
         ++units[key.queue_id];
@@ -244,13 +245,11 @@ class Checker {
     }
     for (const auto& [key, row] : open_) {
       alive.insert(key.queue_id);
-      auto message = messages_.find(key.queue_id);
-      if (message != messages_.end() && message->second.held() != row.held()) {
-        Say("unit {}: held apart from its message", key.ToString());
-      }
+      if (row.held()) held.insert(key.queue_id);
     }
     for (const auto& [id, row] : messages_) {
       if (!alive.contains(id)) Say("message {}: no open unit", id.text());
+      if (held.contains(id) != row.held()) Say("message {}: held apart from its units", id.text());
       if (units[id] != row.unit_count()) Say("message {}: units are missing", id.text());
       std::multiset<uint32_t> all;
       for (int i = 0; i < row.envelope().recipients_size(); ++i) all.insert(i);

@@ -215,7 +215,7 @@ void ApplyStep::EndMessage(const QueueId& id, const MessageRow& message, int64_t
   if (message.unit_count() > 1) {
     std::vector<std::string> keys;
     const KeyRange range = EndedUnitsOf(id);
-    tables_.Scan(range.from, range.to, kRecipientsPerMessageMax,
+    tables_.Scan(range.from, range.to, message.unit_count(),
                  [&keys](std::string_view key, std::string_view) {
                    keys.emplace_back(key);
                    return true;

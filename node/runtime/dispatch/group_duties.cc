@@ -399,7 +399,7 @@ void GroupDuties::FollowQuarantine() {
   for (auto one = quarantined_.begin(); one != quarantined_.end();) {
     const auto [attempt_id, key] = *one;
     const UnitViews::View view = Show(key);
-    const bool is_ready = view != nullptr && !view->row.held();
+    const bool is_ready = view != nullptr && StateOf(key) == UnreadableUnits::State::kWaits;
     if (is_ready && holds_.HoldIfUnsafe(key, *view, *parts_.policy.Current())) {
       ++one;
       continue;
@@ -537,7 +537,7 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
   scheduler_.OnConnectionFree(found);
   const auto end = [this, found] { EndGrant(found.key, found.attempt_id, found.kind, found.text); };
   UnitViews::View view = Show(found.key);
-  if (view == nullptr) {  // Removed by an operator meanwhile: nothing to record.
+  if (view == nullptr || view->units[task->unit].ended) {  // Meanwhile: nothing to record.
     return EndGrant(found.key, found.attempt_id, queue::AttemptEnded::Kind::kGone, found.text);
   }
   // Led elsewhere, now or in between, and no dot was allowed: the unit is due there, or has gone on

@@ -44,7 +44,7 @@ bool MessageHolds::HoldIfUnsafe(const queue::UnitKey& unit, const queue::Message
 }
 
 void MessageHolds::Quarantine(const queue::UnitKey& unit, const queue::MessageView& view) {
-  if (view.row.held()) return;
+  if (view.units[unit.unit].row.held()) return;
   const uint32_t crashes = notes_.CrashesOf(unit);
   Log(LogLevel::kError, "quarantined",
       {{"group", group_.value()},
