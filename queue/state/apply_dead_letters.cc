@@ -232,7 +232,8 @@ void ApplyStep::PurgeDeadLetters(const QueueId& id, const MessageRow& message) {
   const auto& recipients = message.envelope().recipients();
   std::set<std::string_view> named;
   for (const uint32_t index : NamedRecipients()) {
-    if (std::cmp_less(index, recipients.size())) named.insert(recipients[static_cast<int>(index)].address());
+    if (std::cmp_less(index, recipients.size()))
+      named.insert(recipients[static_cast<int>(index)].address());
   }
   const auto purge = [&](const CopyKey& key) {
     if (named.empty() || named.contains(key.address)) kept_.Drop(key, command::DropCopies::PURGED);

@@ -63,8 +63,7 @@ absl::Status ApplyStep::HoldOne(const QueueId& id, MessageRow& message) {
   audit.set_reason(reason);
   audit.set_stamped_us(hold.stamped_us());
   RecordAudit(std::move(audit));
-  result_.events.push_back(
-      MessageHeld{FactsOf(id, message), reason, actor});
+  result_.events.push_back(MessageHeld{FactsOf(id, message), reason, actor});
   return absl::OkStatus();
 }
 
@@ -107,16 +106,18 @@ absl::Status ApplyStep::Retry(const command::Retry& retry) {
     while (next != scanned.end() && next->key.queue_id.text() < id) ++next;
     const auto begin = next;
     while (next != scanned.end() && next->key.queue_id.text() == id) ++next;
-    const bool is_shown = begin != next && next != scanned.end() &&
- std::none_of(begin, next, [](const OpenUnit& unit) { return unit.row.held(); });
+    const bool is_shown =
+        begin != next && next != scanned.end() &&
+        std::none_of(begin, next, [](const OpenUnit& unit) { return unit.row.held(); });
     items.push_back(is_shown ? RetryUnits({begin, next}) : ForOne(id, &ApplyStep::RetryOne));
   }
   return TakeItems(std::move(items));
 }
 
 absl::Status ApplyStep::RetryOne(const QueueId& id, MessageRow& message) {
-  HOLDFAST_ASSIGN_OR_RETURN(const std::vector<OpenUnit> units,
-                            TakeNamedUnits(id, message, Wanted::kNotHeld, command_.retry().stamped_us()));
+  HOLDFAST_ASSIGN_OR_RETURN(
+      const std::vector<OpenUnit> units,
+      TakeNamedUnits(id, message, Wanted::kNotHeld, command_.retry().stamped_us()));
   return units.empty() ? absl::FailedPreconditionError("held") : RetryUnits(units);
 }
 
@@ -145,8 +146,9 @@ absl::Status ApplyStep::RerouteOne(const QueueId& id, MessageRow& message) {
   if (!IsDestination(reroute.destination())) {
     return absl::InvalidArgumentError("not a destination");
   }
-  HOLDFAST_ASSIGN_OR_RETURN(const std::vector<OpenUnit> units,
-                            TakeNamedUnits(id, message, Wanted::kWithoutIntent, reroute.stamped_us()));
+  HOLDFAST_ASSIGN_OR_RETURN(
+      const std::vector<OpenUnit> units,
+      TakeNamedUnits(id, message, Wanted::kWithoutIntent, reroute.stamped_us()));
   if (units.empty()) return absl::NotFoundError(kRecipientsEnded);
   for (const OpenUnit& unit : units) {
     UnitRow after = unit.row;
@@ -174,7 +176,7 @@ void ApplyStep::EndAllUnits(const QueueId& id, MessageRow& message, rows::Recipi
 }
 
 bool ApplyStep::EndUnits(const QueueId& id, MessageRow& message, std::span<const OpenUnit> units,
-                rows::RecipientRow::End end, const rows::AuditRow& audit, int64_t now_us) {
+                         rows::RecipientRow::End end, const rows::AuditRow& audit, int64_t now_us) {
   const command::Bounce& bounce = command_.bounce();  // Empty for another command.
   std::set<uint32_t> withheld;
   for (int i = 0; i < std::min(bounce.recipients_size(), bounce.dsn_withheld_size()); ++i) {

@@ -135,6 +135,14 @@ absl::Status CheckQueueAction(QueueAction action, admin::QueueActionRequest* req
   for (std::string& queue_id : *request->mutable_queue_ids()) {
     HOLDFAST_RETURN_IF_ERROR(CheckQueueId(&queue_id));
   }
+  if (listed && request->has_confirmed()) return Invalid("`confirmed` needs a filter");
+  if (request->confirmed().messages_size() > kQueueIdsPerCallMax) {
+    return Invalid("at most {} confirmed messages in one call", kQueueIdsPerCallMax);
+  }
+  for (int i = 0; i < request->confirmed().messages_size(); ++i) {
+    admin::CountedMessage& one = *request->mutable_confirmed()->mutable_messages(i);
+    HOLDFAST_RETURN_IF_ERROR(CheckQueueId(one.mutable_queue_id()));
+  }
   if (filtered) HOLDFAST_RETURN_IF_ERROR(CheckFilter(request->mutable_filter()));
   if (request->cursor().size() > kTokenBytesMax) return Invalid("invalid cursor");
   HOLDFAST_RETURN_IF_ERROR(CheckTarget(action, request));

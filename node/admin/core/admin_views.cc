@@ -91,6 +91,14 @@ std::string OutcomeText(const queue::UnitView& unit, const queue::rows::Recipien
                                      static_cast<queue::RecipientEnd>(recipient.end())));
 }
 
+uint32_t HeldRecipients(const queue::MessageView& view) {
+  uint32_t held = 0;
+  for (const queue::UnitView& unit : view.units) {
+    if (unit.row.held()) held += unit.row.recipients_open();
+  }
+  return held;
+}
+
 std::string FirstPendingRecipient(const queue::MessageView& view) {
   const auto& addresses = view.row.envelope().recipients();
   for (const queue::UnitView& unit : view.units) {
@@ -157,6 +165,7 @@ void FillEntry(const queue::MessageView& view, GroupId group, const AttemptMaker
   entry->set_sender(view.row.envelope().sender());
   entry->set_recipients(static_cast<uint32_t>(view.row.envelope().recipients_size()));
   entry->set_recipients_open(view.recipients_open);
+  entry->set_recipients_held(HeldRecipients(view));
   entry->set_destination(view.first_open_destination);
   if (view.next_attempt) SetTimestamp(*view.next_attempt, entry->mutable_next_attempt());
   entry->set_last_status(view.last_status);
@@ -209,6 +218,7 @@ void FillShow(const queue::MessageView& view, GroupId group, const AttemptMakers
       const bool open = recipient.end() == queue::rows::RecipientRow::OPEN;
       out.set_outcome(OutcomeText(unit, recipient));
       out.set_attempts(recipient.has_attempts() ? recipient.attempts() : unit.row.attempts());
+      out.set_held(open && unit.row.held());
       if (open && !unit.row.held()) {
         SetTimestamp(absl::FromUnixMicros(unit.row.due_us()), out.mutable_next_attempt());
       }

@@ -24,6 +24,10 @@ absl::Status ActOnSelectedMailings(Groups& groups, uint32_t queue_groups, const 
       .actor = call.actor,
       .reason = request.reason(),
       .dry_run = request.dry_run()};
+  if (request.has_confirmed()) {
+    wanted.ids.emplace(request.confirmed().mailings().begin(),
+                       request.confirmed().mailings().end());
+  }
   if (action == QueueAction::kHold) wanted.verb = command::ChangeMailing::PAUSE;
   if (action == QueueAction::kRelease) wanted.verb = command::ChangeMailing::RESUME;
   rest.clear_all();

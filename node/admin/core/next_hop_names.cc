@@ -2,13 +2,11 @@
 
 #include <absl/strings/ascii.h>
 
-#include <algorithm>
 #include <charconv>
 #include <cstdint>
 
 #include "base/text.h"
 #include "node/outbound/limits/destination_limits.h"
-#include "queue/state/forwarded_rows.h"
 
 namespace holdfast::node {
 namespace {
@@ -63,18 +61,6 @@ bool MatchesNextHop(std::string_view wanted, const RouteSettings& route, std::st
   const HopParts parts = SplitHop(wanted);
   return HopMatches(parts, SplitHop(remote)) ||
          (route.kind != NextHopKind::kMx && HopMatches(parts, {route.host, "", route.port}));
-}
-
-void KeepByNextHop(std::string_view wanted, const PolicySnapshot& policy,
-                   std::vector<queue::MessageView>* messages) {
-  if (wanted.empty()) return;
-  std::erase_if(*messages, [&](const queue::MessageView& message) {
-    return std::none_of(message.units.begin(), message.units.end(), [&](const auto& unit) {
-      const std::string& sender = queue::RoutingSenderOf(message.row.envelope(), unit.row);
-      return !unit.ended && MatchesNextHop(wanted, policy.RouteFor(unit.row.destination(), sender),
-                                           unit.row.last_remote());
-    });
-  });
 }
 
 }  // namespace holdfast::node

@@ -22,8 +22,4 @@ std::string NextHopName(const RouteSettings& route, std::string_view remote);
 // without a port, or ".example.net" for all hosts below that domain.
 bool MatchesNextHop(std::string_view wanted, const RouteSettings& route, std::string_view remote);
 
-// Keeps the messages that have an open recipient with that next hop; all if `wanted` is empty.
-void KeepByNextHop(std::string_view wanted, const PolicySnapshot& policy,
-                   std::vector<queue::MessageView>* messages);
-
 }  // namespace holdfast::node

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -24,6 +25,7 @@
 #include "node/runtime/dispatch/keep_stamp.h"
 #include "proto/admin.pb.h"
 #include "proto/command.pb.h"
+#include "queue/queue_match.h"
 #include "queue/queue_view.h"
 #include "queue/state/dead_letters.h"
 #include "queue/state/rows.h"
@@ -38,57 +40,50 @@ constexpr size_t kActionRowsMax = 20'000;
 // Longer than an election.
 constexpr absl::Duration kFreshForVerbsMax = absl::Seconds(5);
 
-// False if the message is already in the target state, or the action does not apply to it.
-bool Changes(QueueAction action, const queue::MessageView& message) {
-  if (action == QueueAction::kHold || action == QueueAction::kRetry) return !message.row.held();
-  return action != QueueAction::kRelease || message.row.held();
-}
-
-// A message that `queue retry` has released early no longer waits for its release time.
-bool AwaitsRelease(const queue::MessageView& message, absl::Time now) {
-  return message.row.envelope().release_us() > absl::ToUnixMicros(now) &&
-         std::ranges::all_of(message.units,
-                             [](const auto& unit) { return unit.row.last_ended_us() == 0; });
-}
-
-// A filter releases quarantined mail only if it asks for that.
-bool StaysInQuarantine(QueueAction action, const admin::QueueActionRequest& request,
-                       const queue::MessageView& message) {
-  return action == QueueAction::kRelease && queue::IsQuarantined(message.row) &&
-         !request.filter().quarantined() && !request.include_quarantined();
-}
-
-// A retry sends scheduled mail early, which only an operator may do.
-absl::Status CheckEarlyRelease(const AdminCall& call, QueueAction action,
-                               const queue::MessageView& message, absl::Time now) {
-  if (action != QueueAction::kRetry || !AwaitsRelease(message, now)) return absl::OkStatus();
-  return CheckRole(call.role, admin::OPERATOR, "sending scheduled mail early", call.actor);
-}
-
 // A copy without content cannot be delivered, and would keep replicas from completing a snapshot.
 bool HasLostContent(const FoundMessage& message) { return message.view.row.held_by() == "store"; }
 
+uint32_t StateVersionOf(const Groups& groups, GroupId group) {
+  return queue::ReadStateVersion(GroupReader(*groups.Rows(group))).value_or(0);
+}
+
 bool KeepsDeadLetters(const Groups& groups, GroupId group) {
-  const auto version = queue::ReadStateVersion(GroupReader(*groups.Rows(group)));
-  return version.value_or(0) >= queue::kDeadLetterStateVersion;
+  return StateVersionOf(groups, group) >= queue::kDeadLetterStateVersion;
 }
 
-bool AwaitsOnlyOutcomes(const queue::MessageView& message) {
-  return std::ranges::all_of(message.units,
-                             [](const auto& unit) { return unit.ended || unit.row.has_intent(); });
-}
-
-// The messages of each command: neighbours in one group, at most `size_max`.
-std::vector<std::span<const FoundMessage>> SplitIntoCommands(std::span<const FoundMessage> rest,
-                                                             size_t size_max) {
-  std::vector<std::span<const FoundMessage>> commands;
+// The messages of each command: whole neighbours in one group, at most `size_max`.
+template <typename Message>
+std::vector<std::span<const Message>> SplitIntoCommands(std::span<const Message> rest,
+                                                        size_t size_max) {
+  std::vector<std::span<const Message>> commands;
+  const auto joins = [&rest](const Message& one) {
+    return one.group == rest[0].group && !one.choice.names_recipients &&
+           !rest[0].choice.names_recipients;
+  };
   while (!rest.empty()) {
     size_t size = 1;
-    while (size < std::min(rest.size(), size_max) && rest[size].group == rest[0].group) ++size;
+    while (size < std::min(rest.size(), size_max) && joins(rest[size])) ++size;
     commands.push_back(rest.first(size));
     rest = rest.subspan(size);
   }
   return commands;
+}
+
+void AddRefusal(std::string_view queue_id, std::string_view reason,
+                admin::QueueActionResponse* response) {
+  admin::QueueRefusal& refusal = *response->add_refused();
+  refusal.set_queue_id(std::string(queue_id));
+  refusal.set_reason(std::string(reason));
+}
+
+// Removes the messages that the request's filter and `as_of` exclude, beyond what ListMessages() does.
+void KeepAsked(const QueueQuestion& question, std::vector<queue::MessageView>* messages) {
+  const absl::Time as_of = SelectionTime(question.request, question.now);
+  KeepSelected(question.request.filter(), question.filter, question.policy, as_of, messages);
+  if (!question.request.has_as_of()) return;
+  std::erase_if(*messages, [as_of](const queue::MessageView& one) {
+    return one.row.accepted_us() > absl::ToUnixMicros(as_of);
+  });
 }
 
 std::vector<AuditObject> NamedMessages(const admin::QueueActionRequest& request) {
@@ -99,16 +94,65 @@ std::vector<AuditObject> NamedMessages(const admin::QueueActionRequest& request)
 
 }  // namespace
 
-absl::Status QueueHandlers::ChooseByFilter(const AdminCall& call,
-                                           const admin::QueueActionRequest& request,
-                                           QueueAction action, std::vector<FoundMessage>* chosen,
-                                           admin::QueueActionResponse* response) const {
-  HOLDFAST_ASSIGN_OR_RETURN(QueuePosition position, QueuePosition::Parse(request.cursor()));
-  const queue::QueueFilter filter = FilterOf(request.filter(), parts_.policy.Current()->settings());
-  const absl::Time as_of = SelectionTime(request, parts_.clock.Now());
-  if (request.dry_run()) SetTimestamp(as_of, response->mutable_as_of());
+void QueueHandlers::AddMatch(const QueueQuestion& question, ChosenMessage message, Chosen* chosen) {
+  using Kind = QueueChoice::Kind;
+  admin::QueueActionResponse& response = *chosen->response;
+  const QueueChoice& choice = message.choice;
+  if (choice.kind == Kind::kScheduled)
+    response.set_skipped_scheduled(response.skipped_scheduled() + 1);
+  if (choice.kind == Kind::kScheduled || choice.kind == Kind::kUnneeded) return;
+  ++chosen->named;
+  if (question.request.dry_run()) {
+    admin::CountedMessage& counted = *response.mutable_counted()->add_messages();
+    counted.set_queue_id(message.view.queue_id.ToString());
+    if (choice.kind != Kind::kRefused) counted.set_recipients(choice.changed);
+  }
+  if (choice.kind == Kind::kQuarantined) {
+    response.set_skipped_quarantined(response.skipped_quarantined() + 1);
+  } else if (choice.kind == Kind::kRefused) {
+    AddRefusal(message.view.queue_id.text(), choice.reason, &response);
+  } else {
+    chosen->messages.push_back(std::move(message));
+  }
+}
+
+absl::Status QueueHandlers::ChooseConfirmed(const AdminCall& call, const QueueQuestion& question,
+                                            Chosen* chosen) const {
+  const admin::CountedMail& confirmed = question.request.confirmed();
+  const std::vector<LateGroup> late = WaitFresh(call, 1, kFreshForVerbsMax);
+  TellLate(late, chosen->response->mutable_late_groups());
+  std::set<std::string> seen;
+  for (const admin::CountedMessage& counted : confirmed.messages()) {
+    const std::optional<queue::QueueId> id = queue::QueueId::Parse(counted.queue_id());
+    if (!id || !seen.insert(counted.queue_id()).second) continue;
+    HOLDFAST_ASSIGN_OR_RETURN(std::optional<FoundMessage> found, FindHere(*id));
+    if (!found || std::ranges::count(late, found->group, &LateGroup::group) > 0 ||
+        !queue::MatchesFilter(found->view, question.filter, question.now)) {
+      continue;
+    }
+    std::vector<queue::MessageView> kept;
+    kept.push_back(std::move(found->view));
+    KeepAsked(question, &kept);
+    if (kept.empty()) continue;
+    QueueChoice choice =
+        ChooseRecipients(question, kept[0], StateVersionOf(parts_.groups, found->group));
+    if (choice.kind == QueueChoice::Kind::kChange && choice.changed > counted.recipients()) {
+      choice = {QueueChoice::Kind::kRefused, "it has changed since the count; repeat the command"};
+    }
+    AddMatch(question, {{found->group, std::move(kept[0])}, std::move(choice)}, chosen);
+  }
+  // The position is not used, but the cursor carries the totals for the audit log.
+  if (confirmed.more()) chosen->response->set_next_cursor(QueuePosition().ToString());
+  return absl::OkStatus();
+}
+
+absl::Status QueueHandlers::ChooseByFilter(const AdminCall& call, const QueueQuestion& question,
+                                           Chosen* chosen) const {
+  admin::QueueActionResponse* const response = chosen->response;
+  HOLDFAST_ASSIGN_OR_RETURN(QueuePosition position,
+                            QueuePosition::Parse(question.request.cursor()));
   std::optional<std::vector<LateGroup>> late;
-  while (position.group <= parts_.queues.size() && chosen->size() < kMessagesPerActionMax) {
+  while (position.group <= parts_.queues.size() && chosen->named < kMessagesPerActionMax) {
     const GroupId group{position.group};
     // Only a page that enters a group waits. It waits in full, because the earlier pages may have
     // started enough deliveries to delay this node.
@@ -123,19 +167,14 @@ absl::Status QueueHandlers::ChooseByFilter(const AdminCall& call,
     const std::unique_ptr<raft::StateReader> state = parts_.groups.Rows(group);
     HOLDFAST_ASSIGN_OR_RETURN(
         queue::QueuePage page,
-        queue::ListMessages(GroupReader(*state), filter, parts_.clock.Now(),
-                            kMessagesPerActionMax - chosen->size(), position.token, kActionRowsMax,
+        queue::ListMessages(GroupReader(*state), question.filter, parts_.clock.Now(),
+                            kMessagesPerActionMax - chosen->named, position.token, kActionRowsMax,
                             makers.Runs(group)));
-    KeepSelected(request.filter(), *parts_.policy.Current(), as_of, &page.messages);
+    KeepAsked(question, &page.messages);
+    const uint32_t version = StateVersionOf(parts_.groups, group);
     for (queue::MessageView& view : page.messages) {
-      if (request.has_as_of() && view.row.accepted_us() > absl::ToUnixMicros(as_of)) continue;
-      if (request.skip_scheduled() && AwaitsRelease(view, parts_.clock.Now())) continue;
-      if (!CheckEarlyRelease(call, action, view, parts_.clock.Now()).ok()) continue;
-      if (StaysInQuarantine(action, request, view)) {
-        response->set_skipped_quarantined(response->skipped_quarantined() + 1);
-        continue;
-      }
-      if (Changes(action, view)) chosen->push_back({group, std::move(view)});
+      QueueChoice choice = ChooseRecipients(question, view, version);
+      AddMatch(question, {{group, std::move(view)}, std::move(choice)}, chosen);
     }
     position.token = page.next_page_token;
     if (position.token.empty()) ++position.group;
@@ -144,7 +183,7 @@ absl::Status QueueHandlers::ChooseByFilter(const AdminCall& call,
   return absl::OkStatus();
 }
 
-command::Bounce QueueHandlers::BounceOf(const FoundMessage& message, const AdminCall& call,
+command::Bounce QueueHandlers::BounceOf(const ChosenMessage& message, const AdminCall& call,
                                         const std::string& reason,
                                         std::vector<raft::Body>* bodies) const {
   const absl::Time now = parts_.clock.Now();
@@ -153,10 +192,13 @@ command::Bounce QueueHandlers::BounceOf(const FoundMessage& message, const Admin
   bounce.set_reason(reason);
   bounce.set_actor(call.actor);
   bounce.set_stamped_us(absl::ToUnixMicros(now));
+  bounce.set_partial(message.choice.names_recipients);
+  const std::set<uint32_t> selected(message.choice.recipients.begin(),
+                                    message.choice.recipients.end());
   std::vector<NoticeFact> facts;
   for (const queue::UnitView& unit : message.view.units) {
     for (const queue::rows::RecipientRow& recipient : unit.row.recipients()) {
-      if (recipient.end() != queue::rows::RecipientRow::OPEN) continue;
+      if (!selected.contains(recipient.recipient())) continue;
       NoticeFact fact;
       fact.recipient = recipient.recipient();
       bounce.add_recipients(recipient.recipient());
@@ -189,16 +231,22 @@ command::Bounce QueueHandlers::BounceOf(const FoundMessage& message, const Admin
 }
 
 command::Command QueueHandlers::ActionCommand(QueueAction action,
-                                              std::span<const FoundMessage> messages,
+                                              std::span<const ChosenMessage> messages,
                                               const AdminCall& call,
                                               const admin::QueueActionRequest& request,
                                               std::vector<raft::Body>* bodies) const {
   const std::string& reason = request.reason();
-  const FoundMessage& message = messages.front();
-  const absl::Time now = parts_.clock.Now();
-  const int64_t stamped_us = absl::ToUnixMicros(now);
+  const ChosenMessage& message = messages.front();
+  const QueueChoice& choice = message.choice;
+  // These two make mail due at their stamp.
+  const bool keeps_schedule =
+      choice.is_scheduled && (action == QueueAction::kRelease || action == QueueAction::kReroute);
+  const int64_t stamped_us = keeps_schedule ? message.view.row.envelope().release_us()
+                                            : absl::ToUnixMicros(parts_.clock.Now());
   const auto fill = [&](auto* verb) {
     for (const FoundMessage& one : messages) verb->add_queue_ids(one.view.queue_id.ToString());
+    if (choice.names_recipients)
+      verb->mutable_recipients()->Add(choice.recipients.begin(), choice.recipients.end());
     verb->set_actor(call.actor);
     verb->set_stamped_us(stamped_us);
     if constexpr (requires { verb->set_reason(reason); }) verb->set_reason(reason);
@@ -217,11 +265,14 @@ command::Command QueueHandlers::ActionCommand(QueueAction action,
     case QueueAction::kRemove:
       fill(command.mutable_remove());
       if (!KeepsDeadLetters(parts_.groups, message.group)) break;
-      command.mutable_remove()->set_purge(request.purge() || HasLostContent(message));
-      command.mutable_remove()->set_keep_seconds(
-          command.remove().purge()
-              ? 0
-              : parts_.policy.Current()->settings().dead_letters.removed_seconds());
+      if (request.purge() || HasLostContent(message)) {
+        // A purge that names no recipients also erases the dead letters of the others.
+        command.mutable_remove()->set_purge(choice.names_recipients || !choice.spares_others ||
+                                            HasLostContent(message));
+      } else {
+        command.mutable_remove()->set_keep_seconds(
+            parts_.policy.Current()->settings().dead_letters.removed_seconds());
+      }
       break;
     case QueueAction::kReroute:
       fill(command.mutable_reroute());
@@ -245,16 +296,14 @@ absl::Status QueueHandlers::Act(const AdminCall& call, admin::QueueActionRequest
     HOLDFAST_RETURN_IF_ERROR(ActOnSelectedMailings(parts_.groups, parts_.queues.size(),
                                                    parts_.clock, call, action, request, response));
   }
-  std::vector<FoundMessage> chosen;
-  HOLDFAST_RETURN_IF_ERROR(Choose(call, action, request, &chosen, response));
-  if (request.dry_run()) {
-    for (const FoundMessage& one : chosen) Count(one, response);
-    return absl::OkStatus();
-  }
+  Chosen found{response};
+  HOLDFAST_RETURN_IF_ERROR(Choose(call, action, request, &found));
+  if (request.dry_run()) return absl::OkStatus();
+  const std::vector<ChosenMessage>& chosen = found.messages;
   // The steps above may have taken seconds, so check the clock again.
   HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
-  const bool changes = std::any_of(chosen.begin(), chosen.end(),
-                                   [action](const auto& one) { return Changes(action, one.view); });
+  const bool changes =
+      std::ranges::any_of(chosen, [](const auto& one) { return !one.choice.recipients.empty(); });
   AuditNote note{call.Audited(), call.action, request.reason(), "", {}};
   if (changes && parts_.cluster.feature_level() >= LevelOf(Feature::kAuditNotes)) {
     if (run.begun_us == 0) run.begun_us = absl::ToUnixMicros(parts_.clock.Now());
@@ -295,36 +344,66 @@ absl::Status QueueHandlers::Act(const AdminCall& call, admin::QueueActionRequest
 }
 
 absl::Status QueueHandlers::Choose(const AdminCall& call, QueueAction action,
-                                   const admin::QueueActionRequest& request,
-                                   std::vector<FoundMessage>* chosen,
-                                   admin::QueueActionResponse* response) const {
-  if (request.queue_ids().empty()) return ChooseByFilter(call, request, action, chosen, response);
-  std::optional<std::vector<LateGroup>> late;
-  for (const std::string& id : request.queue_ids()) {
-    absl::StatusOr<FoundMessage> found = Find(call, id, &late);
-    const absl::Status status =
-        found.ok() ? CheckEarlyRelease(call, action, found->view, parts_.clock.Now())
-                   : found.status();
-    if (status.ok()) {
-      chosen->push_back(*std::move(found));
-      continue;
-    }
-    admin::QueueRefusal& refusal = *response->add_refused();
-    refusal.set_queue_id(id);
-    refusal.set_reason(std::string(Message(status)));
+                                   const admin::QueueActionRequest& request, Chosen* chosen) const {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  const queue::QueueFilter filter = FilterOf(request.filter(), policy->settings());
+  const QueueQuestion question{action, request, filter, *policy, parts_.clock.Now()};
+  if (!request.queue_ids().empty()) {
+    ChooseListed(call, question, chosen);
+  } else if (request.has_confirmed()) {
+    HOLDFAST_RETURN_IF_ERROR(ChooseConfirmed(call, question, chosen));
+  } else {
+    HOLDFAST_RETURN_IF_ERROR(ChooseByFilter(call, question, chosen));
   }
+  if (!request.dry_run()) return absl::OkStatus();
+  admin::QueueActionResponse* const response = chosen->response;
+  for (const ChosenMessage& one : chosen->messages) {
+    if (one.choice.changed > 0) Count(one, response);
+  }
+  if (!request.queue_ids().empty()) return absl::OkStatus();
+  SetTimestamp(SelectionTime(request, question.now), response->mutable_as_of());
+  *response->mutable_counted()->mutable_mailings() = response->mailings();
+  response->mutable_counted()->set_more(!response->next_cursor().empty());
   return absl::OkStatus();
 }
 
-void QueueHandlers::Count(const FoundMessage& message, admin::QueueActionResponse* response) {
+void QueueHandlers::ChooseListed(const AdminCall& call, const QueueQuestion& question,
+                                 Chosen* chosen) const {
+  std::optional<std::vector<LateGroup>> late;
+  std::set<std::string> seen;
+  for (const std::string& id : question.request.queue_ids()) {
+    if (!seen.insert(id).second) continue;
+    absl::StatusOr<FoundMessage> found = Find(call, id, &late);
+    absl::Status status = found.status();
+    QueueChoice choice;
+    if (found.ok())
+      choice = ChooseRecipients(question, found->view, StateVersionOf(parts_.groups, found->group));
+    if (question.action == QueueAction::kRetry && choice.is_scheduled) {
+      status = CheckRole(call.role, admin::OPERATOR, "sending scheduled mail early", call.actor);
+    }
+    if (!status.ok()) {
+      AddRefusal(id, Message(status), chosen->response);
+    } else if (question.request.dry_run() && choice.kind != QueueChoice::Kind::kChange) {
+      AddRefusal(id, choice.reason, chosen->response);
+    } else {
+      // Apply decides, because these rows may be out of date.
+      chosen->messages.push_back({*std::move(found), std::move(choice)});
+    }
+  }
+}
+
+void QueueHandlers::Count(const ChosenMessage& message, admin::QueueActionResponse* response) {
+  const uint32_t changed = message.choice.changed;
   response->set_messages_touched(response->messages_touched() + 1);
-  response->set_recipients_touched(response->recipients_touched() + message.view.recipients_open);
+  // None: apply has found another state than this node's rows had.
+  response->set_recipients_touched(response->recipients_touched() +
+                                   (changed > 0 ? changed : message.view.recipients_open));
   response->add_queue_ids(message.view.queue_id.ToString());
 }
 
 absl::Status QueueHandlers::CarryOut(const AdminCall& call, QueueAction action,
                                      const admin::QueueActionRequest& request,
-                                     const std::vector<FoundMessage>& chosen,
+                                     std::span<const ChosenMessage> chosen,
                                      admin::QueueActionResponse* response, uint64_t* unsure) const {
   // One command per message, so that the result is exact. The log batches them into few syncs.
   // A retry by filter competes with the deliveries that it starts, so its commands are larger. It
@@ -349,17 +428,15 @@ absl::Status QueueHandlers::CarryOut(const AdminCall& call, QueueAction action,
   for (size_t i = 0; i < commands.size(); ++i) {
     const absl::Status& status = results[i].status;
     if (status.ok()) {
-      for (const FoundMessage& one : commands[i]) {
-        if (commands[i].size() == 1 || !AwaitsOnlyOutcomes(one.view)) Count(one, response);
+      for (const ChosenMessage& one : commands[i]) {
+        if (commands[i].size() == 1 || one.choice.changed > 0) Count(one, response);
       }
     } else if (results[i].index == 0) {
       unknown = status;
       if (absl::IsDeadlineExceeded(status)) *unsure += commands[i].size();
-    } else if (!request.queue_ids().empty()) {
-      // Explain only for explicit ids. A filter selects just the messages that can be changed.
-      admin::QueueRefusal& refusal = *response->add_refused();
-      refusal.set_queue_id(commands[i].front().view.queue_id.ToString());
-      refusal.set_reason(std::string(Message(status)));
+    } else if (!request.queue_ids().empty() || (!is_flush && absl::IsFailedPrecondition(status))) {
+      // A filter does not report mail that has ended, or was retried or held, since it was read.
+      AddRefusal(commands[i].front().view.queue_id.text(), Message(status), response);
     }
   }
   return unknown;

@@ -163,7 +163,7 @@ absl::Status QueueHandlers::ListOldestFirst(const AdminCall& call,
                                   page_size - static_cast<size_t>(entries.size()), token,
                                   kMergedRowsMax));
     for (uint32_t i = 0; i < page.messages.size(); ++i) {
-      KeepSelected(request.filter(), *parts_.policy.Current(), parts_.clock.Now(),
+      KeepSelected(request.filter(), filter, *parts_.policy.Current(), parts_.clock.Now(),
                    &page.messages[i]);
       AddEntries(call, GroupId{i + 1}, makers, page.messages[i], &pending_bytes_left, response);
     }
@@ -192,7 +192,8 @@ absl::Status QueueHandlers::ListByGroup(const AdminCall& call,
         queue::ListMessages(reader, filter, parts_.clock.Now(),
                             page_size - static_cast<size_t>(response->messages_size()),
                             position.token, kListRowsMax, makers.Runs(group)));
-    KeepSelected(request.filter(), *parts_.policy.Current(), parts_.clock.Now(), &page.messages);
+    KeepSelected(request.filter(), filter, *parts_.policy.Current(), parts_.clock.Now(),
+                 &page.messages);
     AddEntries(call, group, makers, page.messages, &pending_bytes_left, response);
     position.token = page.next_page_token;
     if (position.token.empty()) ++position.group;

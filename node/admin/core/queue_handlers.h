@@ -20,6 +20,7 @@
 
 #include "node/admin/core/admin_parts.h"
 #include "node/admin/core/admin_requests.h"
+#include "node/admin/core/queue_choice.h"
 #include "node/admin/core/wait_views.h"
 
 namespace holdfast::node {
@@ -82,23 +83,34 @@ class QueueHandlers {
   // The error says who ended the message and why, if that is recorded.
   absl::Status NotInQueue(const queue::QueueId& id) const;
 
-  // What an action is for.
+  struct ChosenMessage : FoundMessage {
+    QueueChoice choice;
+  };
+  // The mail that one call of an action is for. The others that it selects are in `response`.
+  struct Chosen {
+    admin::QueueActionResponse* response = nullptr;
+    std::vector<ChosenMessage> messages = {};
+    size_t named = 0;  // Messages that the response may name.
+  };
   absl::Status Choose(const AdminCall& call, QueueAction action,
-                      const admin::QueueActionRequest& request, std::vector<FoundMessage>* chosen,
-                      admin::QueueActionResponse* response) const;
-  absl::Status ChooseByFilter(const AdminCall& call, const admin::QueueActionRequest& request,
-                              QueueAction action, std::vector<FoundMessage>* chosen,
-                              admin::QueueActionResponse* response) const;
+                      const admin::QueueActionRequest& request, Chosen* chosen) const;
+  void ChooseListed(const AdminCall& call, const QueueQuestion& question, Chosen* chosen) const;
+  absl::Status ChooseByFilter(const AdminCall& call, const QueueQuestion& question,
+                              Chosen* chosen) const;
+  absl::Status ChooseConfirmed(const AdminCall& call, const QueueQuestion& question,
+                               Chosen* chosen) const;
+  // For a message that the filter matches.
+  static void AddMatch(const QueueQuestion& question, ChosenMessage message, Chosen* chosen);
   // `unsure`: of so many messages it is not known whether they were changed.
   absl::Status CarryOut(const AdminCall& call, QueueAction action,
                         const admin::QueueActionRequest& request,
-                        const std::vector<FoundMessage>& chosen,
-                        admin::QueueActionResponse* response, uint64_t* unsure) const;
-  static void Count(const FoundMessage& message, admin::QueueActionResponse* response);
-  command::Bounce BounceOf(const FoundMessage& message, const AdminCall& call,
+                        std::span<const ChosenMessage> chosen, admin::QueueActionResponse* response,
+                        uint64_t* unsure) const;
+  static void Count(const ChosenMessage& message, admin::QueueActionResponse* response);
+  command::Bounce BounceOf(const ChosenMessage& message, const AdminCall& call,
                            const std::string& reason, std::vector<raft::Body>* bodies) const;
-  // Only a retry may have several messages, all of one group.
-  command::Command ActionCommand(QueueAction action, std::span<const FoundMessage> messages,
+  // Only a retry may have several messages, all whole and of one group.
+  command::Command ActionCommand(QueueAction action, std::span<const ChosenMessage> messages,
                                  const AdminCall& call, const admin::QueueActionRequest& request,
                                  std::vector<raft::Body>* bodies) const;
 

@@ -104,6 +104,8 @@ bool BodyRepair::SetHeld(admin::DamagedBody& body, bool held) {
     fill(command.mutable_hold(), "its content is lost: " + body.reason());
   } else {
     fill(command.mutable_release(), "its content was repaired");
+    command.mutable_release()->set_stamped_us(
+        std::max(command.release().stamped_us(), message->envelope().release_us()));
   }
   const absl::Time deadline = parts_.clock.Now() + kContentHoldTimeout;
   const absl::Status status =

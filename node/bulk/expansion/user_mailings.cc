@@ -19,6 +19,7 @@ constexpr absl::Duration kCleanUpAgeMin = absl::Minutes(5);
 
 bool IsAffectedBy(const UserMailingAction& action, const queue::MailingStatus& mailing,
                   absl::Time now) {
+  if (action.ids && !action.ids->contains(mailing.definition.id())) return false;
   const command::MailingState& state = mailing.state;
   // A clean-up of old mail must not cancel a mailing that was scheduled long ago for later.
   const int64_t start_us = action.age_min >= kCleanUpAgeMin ? state.start_us() : 0;

@@ -8,6 +8,8 @@
 
 #include <absl/time/time.h>
 
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -36,6 +38,7 @@ struct UserMailingAction {
   std::string actor;
   std::string reason;
   bool dry_run = false;
+  std::optional<std::set<std::string>> ids = std::nullopt;  // If set, it changes no others.
 };
 
 // Whether the action changes this open mailing of its user.

@@ -295,16 +295,6 @@ boost::asio::awaitable<bool> AttemptConversation::PlanHosts(const smtp::Route& r
   co_return false;
 }
 
-void AttemptConversation::OrderHosts() {
-  // A probe ends at the first refusal, so the hosts take turns.
-  const uint32_t probe = task_->lease() ? task_->lease()->probe : 0;
-  if (probe > 1 && !hops_.empty() && route_.kind == NextHopKind::kMx) {
-    std::ranges::rotate(hops_, hops_.begin() + static_cast<ptrdiff_t>((probe - 1) % hops_.size()));
-  }
-  runner_.unresponsive_.PutLast(SourceName(), runner_.clock_.SinceBoot(), &hops_);
-  PutAvoidedHostsLast(*task_, runner_.clock_, &hops_);
-}
-
 boost::asio::awaitable<void> AttemptConversation::CloseOtherConnection(queue::SlotName slot) {
   // It polls, because the callback may come while the io contexts are being destroyed.
   const auto closed = std::make_shared<std::atomic<bool>>(false);
@@ -330,13 +320,6 @@ void AttemptConversation::WaitForNextHop(const absl::Status& why) {
   if (report_.not_sent) report_.not_sent_reason = std::string(Message(why));
 }
 
-const smtp::NextHop* AttemptConversation::NextUnasked() const {
-  const auto next = std::find_if(hops_.begin(), hops_.end(), [this](const smtp::NextHop& hop) {
-    return !asked_.contains(hop.endpoint);
-  });
-  return next == hops_.end() ? nullptr : &*next;
-}
-
 std::string AttemptConversation::Identity() const {
   std::string identity = IdentityOf(route_);
   if (task_->receiver && !task_->lease()) identity += " to an unknown receiver";
@@ -345,23 +328,6 @@ std::string AttemptConversation::Identity() const {
   // Several nodes can have the same address and host name.
   if (task_->source->tunnel != nullptr) identity += format(" on {}", task_->source->holder.value());
   return identity;
-}
-
-bool AttemptConversation::KeepHostsOfSourceFamily() {
-  if (task_->source == nullptr || !task_->source->IsBound()) return true;
-  const bool v4 = task_->source->ip->is_v4();
-  std::erase_if(hops_,
-                [this](const auto& hop) { return !task_->source->For(hop.endpoint.address); });
-  if (!hops_.empty()) return true;
-  smtp::RecipientOutcome outcome;
-  outcome.outcome = smtp::OutcomeClass::kTemporary;
-  outcome.phase = smtp::Phase::kConnect;
-  outcome.about = smtp::About::kHost;
-  outcome.answer.enhanced = {4, 4, 4};
-  outcome.answer.lines = {format("The next hop has no IPv{} address to reach from {}", v4 ? 4 : 6,
-                                 task_->source->ip->ToString())};
-  host_failover_.OnNoRoute(outcome);
-  return false;
 }
 
 std::string AttemptConversation::Demands() const {
@@ -373,7 +339,10 @@ boost::asio::awaitable<void> AttemptConversation::TakeKept(const smtp::Route& ro
   connection_ = connections_.Take(route, tls_, Identity(), Demands());
   if (connection_ == nullptr) co_return;
   // The receiver's limit may have been learned since the connection's last message.
-  if (!HasReachedMessageLimit() && sts_enforcement_.Accepts(connection_->remote().host)) co_return;
+  if (!HasReachedMessageLimit() && sts_enforcement_.Accepts(connection_->remote().host) &&
+      !IsPaused(connection_->hop())) {
+    co_return;
+  }
   const std::unique_ptr<smtp::Connection> unusable = std::move(connection_);
   co_await unusable->Quit();
 }
@@ -435,6 +404,7 @@ void AttemptConversation::EndLogin(const LoginPass& pass, const smtp::Connection
 }
 
 boost::asio::awaitable<bool> AttemptConversation::Connect(const smtp::NextHop& hop) {
+  if (SkipIfPaused(hop)) co_return false;
   absl::StatusOr<smtp::ConnectionOptions> options = MakeConnectionOptions();
   if (!options.ok()) {
     NoRoute(/*permanent=*/false, 451, {4, 7, 5}, std::string(Message(options.status())));

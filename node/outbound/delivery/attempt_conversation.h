@@ -63,6 +63,9 @@ class AttemptConversation final : public smtp::Fence {
   std::string Identity() const;
   // Drops the hosts that the source address cannot reach. False: none is left.
   bool KeepHostsOfSourceFamily();
+  bool IsPaused(const smtp::NextHop& hop) const;
+  // True: the host counts as having deferred the open recipients.
+  bool SkipIfPaused(const smtp::NextHop& hop);
   boost::asio::awaitable<bool> Connect(const smtp::NextHop& hop);
   // A receiver counts a connection until it is closed. Waits for a second at most.
   boost::asio::awaitable<void> CloseOtherConnection(queue::SlotName slot);

@@ -1,5 +1,6 @@
 #include "node/outbound/paths/next_hop_permits.h"
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -10,6 +11,21 @@
 #include "node/outbound/outcomes/pause_trials.h"
 
 namespace holdfast::node {
+namespace {
+
+// An automatic pause concerns the mail that was refused, and lets its trials pass.
+bool IsPausedByOperator(const PolicySnapshot& policy, const NextHopSite& host, absl::Time now) {
+  if (policy.pauses() == nullptr) return false;
+  return std::ranges::any_of(policy.pauses()->all(), [&](const Pause& pause) {
+    const auto covers = [&pause](std::string_view name) {
+      return pause.Covers(PausedKind::kNextHop, name);
+    };
+    return pause.actor != kPausedByNode && pause.Holds(now) &&
+           (covers(host.host) || covers(host.address) || covers(host.Name()));
+  });
+}
+
+}  // namespace
 
 bool NextHopPermits::IsPaused(std::string_view destination, const queue::Originator& mailer,
                               uint64_t attempt_id) const {
@@ -43,6 +59,9 @@ AttemptSlot NextHopPermits::SlotOf(const queue::Grant& grant, const queue::Origi
     apply_.Post([this, key, attempt_id, destination, mailer, place, site, done = std::move(done)] {
       done(Enter(key, attempt_id, destination, mailer, place, site));
     });
+  };
+  slot.is_paused = [this](const NextHopSite& host) {
+    return IsPausedByOperator(*policy_.Current(), host, clock_.Now());
   };
   return slot;
 }

@@ -28,7 +28,8 @@ UnreadableUnits::State GroupDuties::StateOf(const queue::UnitKey& key) const {
   if (view == nullptr || key.unit >= view->units.size() || view->units[key.unit].ended) {
     return UnreadableUnits::State::kGone;
   }
-  return view->units[key.unit].row.held() ? UnreadableUnits::State::kHeld : UnreadableUnits::State::kWaits;
+  return view->units[key.unit].row.held() ? UnreadableUnits::State::kHeld
+                                          : UnreadableUnits::State::kWaits;
 }
 
 void GroupDuties::PutOffUnreadable(const queue::UnitKey& key, uint64_t attempt_id) {

@@ -110,7 +110,8 @@ void InDoubt::Settle(const queue::InDoubtUnit& unit, const queue::MessageView& v
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   // Hold first, and record the outcome once a later sweep finds the message held. In the other
   // order, a lost hold would let the unit be sent again.
-  if (policy->settings().in_doubt_policy == InDoubtPolicy::kHold && !view.units[unit.key.unit].row.held()) {
+  if (policy->settings().in_doubt_policy == InDoubtPolicy::kHold &&
+      !view.units[unit.key.unit].row.held()) {
     parts_.holds.Propose(unit.key.queue_id, "policy", "the outcome of an attempt is not known");
     return;
   }

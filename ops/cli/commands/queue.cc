@@ -3,8 +3,8 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <chrono>
 #include <map>
+#include <vector>
 
 #include "base/text.h"
 #include "ops/cli/commands/commands.h"
@@ -186,6 +186,10 @@ void PrintList(const admin::QueueListResponse& page, std::ostream& out) {
       {"ID"},     {"STATE"},     {"ACCEPTED"},    {"SIZE", Align::kRight}, {"OPEN", Align::kRight},
       {"SENDER"}, {"RECIPIENT"}, {"DESTINATION"}, {"LAST STATUS"}};
   const auto reason_of = [](const admin::QueueEntry& entry) {
+    if (entry.recipients_held() > 0 && entry.recipients_held() < entry.recipients_open()) {
+      return format("{} held: {}", CountOf(entry.recipients_held(), "recipient"),
+                    entry.held_reason());
+    }
     return entry.state_reason().empty() ? entry.held_reason() : entry.state_reason();
   };
   const bool reasons = std::any_of(page.messages().begin(), page.messages().end(),
@@ -312,7 +316,8 @@ void PrintMessage(const admin::QueueShowResponse& show, std::ostream& out) {
   for (const admin::RecipientStatus& recipient : show.recipients()) {
     const std::string alias =
         recipient.forwarded_for().empty() ? "" : format(" (for {})", recipient.forwarded_for());
-    table.AddRow({recipient.address() + alias, recipient.outcome(),
+    const bool is_held = recipient.held() && recipient.outcome() == "open";
+    table.AddRow({recipient.address() + alias, is_held ? "held" : recipient.outcome(),
                   format("{}", recipient.attempts()), TimeText(recipient.last_attempt()),
                   TimeText(recipient.next_attempt()),
                   recipient.remote().empty() ? "-" : recipient.remote(), recipient.last_status()});
@@ -347,9 +352,10 @@ struct Action {
 };
 
 constexpr Action kActions[] = {
-    {"retry", "due now:", "Retry messages now", false, false, &Stub::QueueRetry},
-    {"flush", "due now:", "Retry all or selected messages now, except scheduled ones", false, false,
+    {"retry", "due now:", "Retry messages now; scheduled ones only by their ids", false, false,
      &Stub::QueueRetry},
+    {"flush", "due now:", "The same as retry, but for all messages if none are selected", false,
+     false, &Stub::QueueRetry},
     {"hold", "held", "Put messages on hold", true, false, &Stub::QueueHold},
     {"release", "released", "Release held messages", false, false, &Stub::QueueRelease},
     {"remove", "removed", "Delete messages without a bounce", true, false, &Stub::QueueRemove,
@@ -369,6 +375,7 @@ void AddTo(admin::QueueActionResponse& sum, const admin::QueueActionResponse& pa
   }
   sum.set_kept_seconds(std::max(sum.kept_seconds(), part.kept_seconds()));
   sum.set_skipped_quarantined(sum.skipped_quarantined() + part.skipped_quarantined());
+  sum.set_skipped_scheduled(sum.skipped_scheduled() + part.skipped_scheduled());
   sum.mutable_refused()->MergeFrom(part.refused());
   sum.mutable_late_groups()->MergeFrom(part.late_groups());
 }
@@ -399,6 +406,10 @@ void PrintAction(const Action& action, bool dry_run, const admin::QueueActionRes
       session.out() << format("{} {}\n", action.done, touched);
       PrintUndo(sum, session);
     }
+    if (sum.skipped_scheduled() > 0) {
+      session.err() << format("note: skipped {}; `holdfast queue retry ID` sends one early\n",
+                              CountOf(sum.skipped_scheduled(), "scheduled message"));
+    }
     if (sum.skipped_quarantined() == 0) return;
     session.err() << format(
         "note: skipped {} in quarantine; review with `holdfast queue list --quarantined`, and "
@@ -407,16 +418,25 @@ void PrintAction(const Action& action, bool dry_run, const admin::QueueActionRes
   }
 }
 
+// The mail that each call of a dry run has counted.
+using CountedPages = std::vector<admin::CountedMail>;
+
+// Changes only `confirmed`, unless that is empty. A dry run fills `counted`, unless that is null.
 // False when it failed; `sum` then has what was done before.
 bool CallForAllPages(const Action& action, admin::QueueActionRequest request, Session& session,
-                     admin::QueueActionResponse& sum) {
-  while (true) {
+                     admin::QueueActionResponse& sum, const CountedPages& confirmed,
+                     CountedPages* counted = nullptr) {
+  for (size_t page = 0;; ++page) {
+    if (page < confirmed.size()) *request.mutable_confirmed() = confirmed[page];
     admin::QueueActionResponse part;
     session.RenewDefaultTimeout();
     if (!session.Call(action.method, request, &part)) return false;
     AddTo(sum, part);
+    if (counted != nullptr && part.has_as_of())
+      *sum.mutable_as_of() = *request.mutable_as_of() = part.as_of();
+    if (counted != nullptr && part.has_counted()) counted->push_back(part.counted());
     if (part.next_cursor().empty()) return true;
-    if (part.next_cursor() == request.cursor()) {
+    if (page + 1 >= confirmed.size() && part.next_cursor() == request.cursor()) {
       session.Fail("the node returned the same cursor twice; not all messages were processed");
       return false;
     }
@@ -424,9 +444,10 @@ bool CallForAllPages(const Action& action, admin::QueueActionRequest request, Se
   }
 }
 
-void RunAction(const Action& action, const admin::QueueActionRequest& request, Session& session) {
+void RunAction(const Action& action, const admin::QueueActionRequest& request, Session& session,
+               const CountedPages& confirmed = {}) {
   admin::QueueActionResponse sum;
-  const bool failed = !CallForAllPages(action, request, session, sum);
+  const bool failed = !CallForAllPages(action, request, session, sum, confirmed);
   // What was done before a failure was done, and is said too.
   if (!failed || sum.messages_touched() > 0) PrintAction(action, request.dry_run(), sum, session);
   if (!request.dry_run() && sum.messages_touched() > 0) session.TellWhere();
@@ -436,26 +457,23 @@ void RunAction(const Action& action, const admin::QueueActionRequest& request, S
   session.FailLate(sum.late_groups());
 }
 
-// Counts the selected messages and asks. Narrows `request` so that it spares mail which arrives
-// while the question is open, to within a second.
-bool ConfirmSelection(const Action& action, admin::QueueActionRequest& request, Session& session) {
+// Counts the selected messages and asks. The action is then restricted to the mail that was counted.
+bool ConfirmSelection(const Action& action, admin::QueueActionRequest& request, Session& session,
+                      CountedPages& counted) {
   admin::QueueActionRequest count = request;
   count.set_dry_run(true);
   admin::QueueActionResponse sum;
-  if (!CallForAllPages(action, count, session, sum)) return false;
+  if (!CallForAllPages(action, count, session, sum, {}, &counted)) return false;
   if (!sum.late_groups().empty()) session.err() << "note: the count may be too low\n";
   session.NoteLate(sum.late_groups());
   if (sum.messages_touched() == 0 && sum.late_groups().empty() && sum.refused().empty() &&
       sum.mailings().empty()) {
+    sum.clear_as_of();
     PrintAction(action, /*dry_run=*/false, sum, session);
     return false;
   }
-  const auto asked = std::chrono::steady_clock::now();
-  if (!Confirm(session, format("{} {}", action.question, TouchedText(sum)))) return false;
-  const auto waited = (std::chrono::steady_clock::now() - asked) / std::chrono::seconds(1);
-  admin::QueueFilter& filter = *request.mutable_filter();
-  filter.set_age_seconds_min(filter.age_seconds_min() + static_cast<uint64_t>(waited));
-  return true;
+  if (sum.has_as_of()) *request.mutable_as_of() = sum.as_of();
+  return Confirm(session, format("{} {}", action.question, TouchedText(sum)));
 }
 
 void AddAction(CLI::App* queue, const Action& action, Session& session) {
@@ -489,7 +507,9 @@ void AddAction(CLI::App* queue, const Action& action, Session& session) {
       "--dry-run", [request] { request->set_dry_run(true); },
       "show what would be done, and change nothing");
   verb->footer(
-      format("Examples:\n"
+      format("--destination, --recipient and --next-hop select only the matching recipients of a "
+             "message.\n"
+             "Examples:\n"
              "  holdfast queue {0} 01J9ABCDEFGHJKMN{2}{1}\n"
              "  holdfast queue {0} --destination example.com{2}{1}\n"
              "  holdfast queue {0} --all{2} --dry-run",
@@ -513,9 +533,10 @@ void AddAction(CLI::App* queue, const Action& action, Session& session) {
     for (const std::string& id : *ids) request->add_queue_ids(id);
     if (filtered) *request->mutable_filter() = filter;
     if (!NodeSupports(filter, session)) return;
-    request->set_skip_scheduled(filtered && verb->get_name() == "flush");
-    if (request->skip_scheduled() && !NodeHasBuild(4, "flush needs version 0.4.0", session)) return;
-    if (!asks || ConfirmSelection(action, *request, session)) RunAction(action, *request, session);
+    request->set_skip_scheduled(filtered && action.method == &Stub::QueueRetry);
+    CountedPages confirmed;
+    if (asks && !ConfirmSelection(action, *request, session, confirmed)) return;
+    RunAction(action, *request, session, confirmed);
   });
 }
 
