@@ -105,7 +105,8 @@ void QueueHandlers::AddMatch(const QueueQuestion& question, ChosenMessage messag
   if (question.request.dry_run()) {
     admin::CountedMessage& counted = *response.mutable_counted()->add_messages();
     counted.set_queue_id(message.view.queue_id.ToString());
-    if (choice.kind != Kind::kRefused) counted.set_recipients(choice.changed);
+    if (choice.kind != Kind::kRefused)
+      counted.set_recipients(static_cast<uint32_t>(choice.recipients.size()));
   }
   if (choice.kind == Kind::kQuarantined) {
     response.set_skipped_quarantined(response.skipped_quarantined() + 1);
@@ -136,7 +137,8 @@ absl::Status QueueHandlers::ChooseConfirmed(const AdminCall& call, const QueueQu
     if (kept.empty()) continue;
     QueueChoice choice =
         ChooseRecipients(question, kept[0], StateVersionOf(parts_.groups, found->group));
-    if (choice.kind == QueueChoice::Kind::kChange && choice.changed > counted.recipients()) {
+    if (choice.kind == QueueChoice::Kind::kChange &&
+        choice.recipients.size() > counted.recipients()) {
       choice = {QueueChoice::Kind::kRefused, "it has changed since the count; repeat the command"};
     }
     AddMatch(question, {{found->group, std::move(kept[0])}, std::move(choice)}, chosen);

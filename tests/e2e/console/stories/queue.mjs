@@ -33,7 +33,7 @@ export const stories = {
     await user.sees("Retry 1 message");
     await user.fill("Reason", "mailbox emptied");
     await user.click(user.scope.getByText("Equivalent command"));
-    await user.sees("holdfast queue flush --destination retry.example --reason 'mailbox emptied'");
+    await user.sees("holdfast queue retry --destination retry.example --reason 'mailbox emptied'");
     await user.click("Retry");
     await user.sees("Retried 1 message.");
     await cluster.until(async () => (await attempts()) > before, "another attempt");
@@ -183,6 +183,44 @@ export const dialogs = {
     const bothWaiting = await openWithoutButtons([full, second], second);
     await user.click("show all recipients", panel);
     await remove(bothWaiting, [full, second]);
+  },
+
+  async "a removal ends only the mail that was confirmed"({ user, cluster }) {
+    for (const domain of ["counted.example", "spared.example"]) await pause(cluster, domain);
+    await cluster.catchUp();
+    const send = async () =>
+      (await cluster.send({ to: ["user@counted.example", "user@spared.example"] })).id;
+    const [late, ...ids] = await Promise.all(Array.from({ length: 12 }, send));
+    await cluster.cli("queue", "hold", ...ids);
+    await cluster.catchUp();
+    await user.open("queue?state=held&destination=counted.example");
+    await user.click("Remove");
+    await user.sees("Remove 11 messages");
+    await cluster.cli("queue", "hold", late);
+    await user.fill("Reason", "counted");
+    await user.click("Remove");
+    await user.sees("Removed 11 messages.");
+    await cluster.catchUp();
+    const left = await queued(cluster, "--destination", "counted.example");
+    assert.deepEqual(
+      left.map((message) => message.queue_id),
+      [late],
+    );
+    assert.equal((await queued(cluster, "--destination", "spared.example")).length, 12);
+    await cluster.cli("queue", "remove", late, ...ids, "--purge");
+    for (const domain of ["counted.example", "spared.example"])
+      await cluster.cli("destination", "resume", domain);
+  },
+
+  async "the dialog that resumes delivery names the whole pause"({ user, cluster }) {
+    await pause(cluster, ".corp.example");
+    await cluster.catchUp();
+    const { id } = await cluster.send({ to: "user@urgent.corp.example" });
+    await user.open(`messages?id=${id}`);
+    await user.click("Resume", user.page.locator(".panel"));
+    await user.sees("Resume all subdomains of corp.example");
+    await user.click("Resume");
+    await user.sees("Resumed all subdomains of corp.example.");
   },
 
   async "filter, hold, reroute, bounce and erase"({ user, cluster }) {

@@ -45,9 +45,7 @@ function ResumeSending({
 
 function dialogButton(remedy: Remedy, named?: string) {
   const { verb, operand, options } = partsOf(remedy);
-  const subject =
-    named ??
-    [operand === "*" ? "all mail" : operand, ...Object.values(options)].filter(Boolean).join(", ");
+  const subject = named ?? operand;
   const mail = remedy.operands.length > 0 ? remedy.operands : conditionsOf(remedy);
   switch (verb) {
     case "queue retry":
@@ -55,7 +53,7 @@ function dialogButton(remedy: Remedy, named?: string) {
     case "queue release":
       return <QueueButton verb="release" mail={mail} />;
     case "destination resume":
-      return <ResumeButton subject={subject} scope={{ destination: operand, ...options }} />;
+      return <ResumeButton scope={{ destination: operand, ...options }} />;
     case "user resume":
     case "user start":
       return <ResumeSending of="user" name={operand} subject={subject} />;
@@ -68,7 +66,7 @@ function dialogButton(remedy: Remedy, named?: string) {
 
 interface RemedyButtonProps {
   remedy?: Remedy;
-  /** What a dialog's title calls the target. */
+  /** What a dialog's title calls the user or mailing. */
   subject?: string;
   /** Shows nothing for a remedy of another kind. */
   only?: "dialog";

@@ -1,9 +1,11 @@
 import { Admin, type Delay, Delay_Kind as Kind } from "@proto/admin_pb";
 import { useMayCall } from "@/api";
 import { RemedyButton } from "@/features/actions/RemedyButton";
+import { partsOf } from "@/features/actions/remedy";
 import { href } from "@/lib";
 import { Facts, Notice, Time } from "@/ui";
 import { causeOf, endOfPause, isPause } from "./delays";
+import { scopeText } from "./scope";
 
 interface Props {
   delay: Delay;
@@ -20,6 +22,12 @@ function settingOf({ delay: { kind, ofStream, setting }, destination }: Props) {
   return ["Change the limit", href("settings", ofStream ? { tab: "streams" } : { destination })];
 }
 
+/** A pause may cover more than the destination at which this mail has met it. */
+function subjectOf({ remedy, subject }: Delay) {
+  const { verb, operand, options } = partsOf(remedy);
+  return verb === "destination resume" ? scopeText({ destination: operand, ...options }) : subject;
+}
+
 /** What holds mail back, with the button that ends it. */
 export function DelayNotice(props: Props) {
   const { delay } = props;
@@ -29,7 +37,7 @@ export function DelayNotice(props: Props) {
       <div className="stack tight">
         <Facts
           items={{
-            "Applies to": !delay.outage && delay.subject,
+            "Applies to": !delay.outage && subjectOf(delay),
             Setting: delay.setting,
             [isPause(delay) ? "Reason" : "Last failure"]: delay.reason,
             [endOfPause(delay) ? "Ends" : "Next attempt"]: delay.until && <Time at={delay.until} />,

@@ -4,11 +4,9 @@ import { change, useRead } from "@/api";
 import { USER } from "@/features/choices";
 import { holdfast, shortTime, to } from "@/lib";
 import { Action, Age, Card, REASON, Table, TextLink, Warnings } from "@/ui";
+import { type Scope, scopeText } from "./scope";
 
 const { pauseBegin, pauseEnd, pauseList } = Pauses.method;
-
-/** By the names of the CLI's options. */
-type Scope = Partial<Record<"destination" | "next-hop" | "sender" | "user" | "source", string>>;
 
 function placeOf({ destination, "next-hop": nextHop, sender, user }: Scope) {
   const value = nextHop || destination;
@@ -86,7 +84,8 @@ export function PauseButton({ destination }: { destination?: string }) {
   );
 }
 
-export function ResumeButton({ subject, scope }: { subject: string; scope: Scope }) {
+export function ResumeButton({ scope }: { scope: Scope }) {
+  const subject = scopeText(scope);
   return (
     <Action
       label="Resume"
@@ -130,7 +129,7 @@ export function OperatorPauses() {
           {
             title: "Actions",
             kind: "actions",
-            cell: (pause) => <ResumeButton subject={pause.subject} scope={scopeOf(pause)} />,
+            cell: (pause) => <ResumeButton scope={scopeOf(pause)} />,
           },
         ]}
       />

@@ -1,4 +1,3 @@
-import { MessageState } from "@proto/admin_pb";
 import type { TracedMessage, TracedRecipient } from "@proto/history_pb";
 import { Looks } from "@proto/looks_pb";
 import { Eye } from "lucide-react";
@@ -57,20 +56,27 @@ export function MessageActions({
   const isSelectable =
     own.length === copies.length || own.every((copy) => copy.recipient === own[0]?.recipient);
   const latest = recipient?.redeliveries.at(-1);
-  const held = entry?.state === MessageState.HELD;
   const waits = message ? message.recipients.some(isWaiting) : Boolean(entry);
   const stored = waits || copies.length > 0;
   const waiting = pending.map(({ status }) => status.address);
+  const addresses = (isHeld: boolean) =>
+    pending.filter(({ status }) => status.held === isHeld).map(({ status }) => status.address);
+  const affected = {
+    release: addresses(true),
+    hold: addresses(false),
+    bounce: waiting,
+    remove: waiting,
+  };
   const others = waiting.filter((address) => asked && !asked.includes(address)).length;
-  // The queue's commands act on all waiting recipients of a message.
+  // By its id, the queue's commands act on all waiting recipients of a message.
   const mayAct = entry && others === 0;
   return (
     <div className="row">
       {stored && (
         <PreviewButton source={{ id, kept: waits ? undefined : selectionOfCopies(copies) }} />
       )}
-      {mayAct && !held && pending.some(({ delay }) => !isPause(delay)) && (
-        <QueueButton verb="retry" mail={[id]} recipients={waiting}>
+      {mayAct && pending.some(({ status, delay }) => !status.held && !isPause(delay)) && (
+        <QueueButton verb="retry" mail={[id]} recipients={addresses(false)}>
           Retry now
         </QueueButton>
       )}
@@ -80,9 +86,11 @@ export function MessageActions({
         <small>To redeliver, choose a recipient.</small>
       )}
       {mayAct &&
-        ([held ? "release" : "hold", "bounce", "remove"] as const).map((verb) => (
-          <QueueButton key={verb} verb={verb} mail={[id]} recipients={waiting} />
-        ))}
+        (["release", "hold", "bounce", "remove"] as const)
+          .filter((verb) => affected[verb].length > 0)
+          .map((verb) => (
+            <QueueButton key={verb} verb={verb} mail={[id]} recipients={affected[verb]} />
+          ))}
       {others > 0 && (
         <small>
           This message is queued for {plural(others, "other recipient")}. For the queue's actions,{" "}

@@ -15,7 +15,7 @@ import {
   Text,
 } from "@/ui";
 import { type Conditions, filterOf, optionsOf } from "./filter";
-import { amount, exceeds, type Tally, tally } from "./tally";
+import { amount, type Tally, tally } from "./tally";
 import { useDryRun } from "./useDryRun";
 import { VERBS, type Verb } from "./verbs";
 
@@ -69,19 +69,15 @@ function outcome(verb: Verb, sum: Tally) {
 function QueueActionDialog({ verb, mail, recipients, onDone }: QueueActionProps) {
   const { method, effect, done } = VERBS[verb];
   const byId = Array.isArray(mail);
-  // Retrying a destination must not send mail before the time that its sender asked for.
-  const skipScheduled = !byId && verb === "retry";
-  const selection = byId ? { queueIds: mail } : { filter: filterOf(mail), skipScheduled };
+  const selection = byId ? { queueIds: mail } : { filter: filterOf(mail) };
   const dryRun = {
     ...selection,
     dryRun: true,
     toDestination: verb === "reroute" ? ANY_DOMAIN : "",
   };
-  const countMail = (signal: AbortSignal, earlier?: Tally) =>
-    tally((cursor, sum) =>
-      read(method, { ...dryRun, cursor, asOf: (earlier ?? sum).asOf }, { signal }),
-    );
-  const { counted, error } = useDryRun(countMail);
+  const { counted, error } = useDryRun((signal) =>
+    tally((cursor, { asOf }) => read(method, { ...dryRun, cursor, asOf }, { signal })),
+  );
   const destroys = verb === "remove" || verb === "bounce";
   const applies = counted && counted.messages + counted.mailings.length > 0;
   const quarantined = counted?.skippedQuarantined ?? 0;
@@ -117,7 +113,7 @@ function QueueActionDialog({ verb, mail, recipients, onDone }: QueueActionProps)
         },
       }}
       command={({ purge, quarantined, ...values }) =>
-        holdfast(`queue ${skipScheduled ? "flush" : verb}`, byId ? mail : [], {
+        holdfast(`queue ${verb}`, byId ? mail : [], {
           ...(byId ? {} : optionsOf(mail)),
           ...values,
           purge,
@@ -125,15 +121,6 @@ function QueueActionDialog({ verb, mail, recipients, onDone }: QueueActionProps)
         })
       }
       run={async ({ via, reason, purge, quarantined }, { progress, signal }) => {
-        // `asOf` excludes new mail, but not older mail that was held or deferred since the count.
-        if (destroys && !byId && counted) {
-          const now = await countMail(signal, counted);
-          if (exceeds(now, counted)) {
-            throw new Error(
-              `The filter now matches ${amount(now)}. Open this dialog again to confirm that.`,
-            );
-          }
-        }
         const request = {
           ...selection,
           reason,
@@ -142,10 +129,10 @@ function QueueActionDialog({ verb, mail, recipients, onDone }: QueueActionProps)
           includeQuarantined: quarantined,
           asOf: counted?.asOf,
         };
-        const sum = await tally((cursor, { messages }) => {
+        const sum = await tally((cursor, { messages }, index) => {
           if (cursor) progress(`${done} ${count(messages)} of ${count(counted?.messages ?? 0)}.`);
           signal.throwIfAborted();
-          return change(method, { ...request, cursor });
+          return change(method, { ...request, cursor, confirmed: counted?.pages[index] });
         });
         onDone?.();
         return outcome(verb, sum);
@@ -165,10 +152,15 @@ function QueueActionDialog({ verb, mail, recipients, onDone }: QueueActionProps)
         {applies && !recipients && (
           <p className="soft">
             This affects {plural(counted.recipients, "recipient")}.
-            {counted.recipients > counted.messages &&
-              verb !== "retry" &&
-              " All waiting recipients of a message are included, even if only one matches."}
-            {!byId && " Mail that arrives from now on is left alone."}
+            {byId &&
+              counted.recipients > counted.messages &&
+              " All waiting recipients of the selected messages are included."}
+            {!byId && " Mail that was not counted is left alone."}
+          </p>
+        )}
+        {counted && counted.skippedScheduled > 0 && (
+          <p className="soft">
+            This skips {plural(counted.skippedScheduled, "scheduled message")}.
           </p>
         )}
         {counted && destroys && <Cancellations sum={counted} />}

@@ -2,7 +2,7 @@ import { Admin, MessageState, type QueueEntry } from "@proto/admin_pb";
 import { type ReactNode, useState } from "react";
 import { usePages } from "@/api";
 import { causeOf, isPause } from "@/features/destinations/delays";
-import { count, here, toMs, useParams } from "@/lib";
+import { count, here, plural, toMs, useParams } from "@/lib";
 import {
   AddressLink,
   Age,
@@ -40,7 +40,10 @@ function NextAttempt({ state, nextAttempt, delay }: QueueEntry) {
   return delay ? "waiting" : "due";
 }
 
-function reasonOf({ heldReason, delay, stateReason, lastStatus }: QueueEntry) {
+function reasonOf(entry: QueueEntry) {
+  const { heldReason, recipientsHeld, recipientsOpen, delay, stateReason, lastStatus } = entry;
+  if (recipientsHeld > 0 && recipientsHeld < recipientsOpen)
+    return `${plural(recipientsHeld, "recipient")} held: ${heldReason}`;
   if (heldReason) return heldReason;
   if (delay) return (!isPause(delay) && lastStatus) || delay.reason || causeOf(delay);
   return stateReason || lastStatus || <span className="soft">No attempt yet</span>;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { QueueActionResponseSchema } from "@proto/admin_pb";
-import { exceeds, tally } from "./tally";
+import { tally } from "./tally";
 
 test("an action continues past an empty page, and keeps the time of the first", async () => {
   const pages = [
@@ -16,9 +16,16 @@ test("an action continues past an empty page, and keeps the time of the first", 
   assert.deepEqual([sum.messages, sum.lateGroups.length, sum.asOf?.seconds], [1005, 1, 7n]);
 });
 
-test("a second count may fluctuate, but neither jump nor add a mailing", () => {
-  const agreed = { messages: 500, mailings: ["A"] };
-  assert.equal(exceeds({ messages: 510, mailings: ["A"] }, agreed), false);
-  assert.equal(exceeds({ messages: 600, mailings: ["A"] }, agreed), true);
-  assert.equal(exceeds({ messages: 500, mailings: ["B"] }, agreed), true);
+test("a dry run keeps what each of its calls has selected", async () => {
+  const pages = [
+    { counted: { messages: [{ queueId: "A" }], more: true }, nextCursor: "more" },
+    { counted: { messages: [{ queueId: "B" }] } },
+  ];
+  const sum = await tally(async (_cursor, _sum, index) =>
+    create(QueueActionResponseSchema, pages[index]),
+  );
+  assert.deepEqual(
+    sum.pages.map(({ messages }) => messages[0]?.queueId),
+    ["A", "B"],
+  );
 });

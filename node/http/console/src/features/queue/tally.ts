@@ -1,5 +1,5 @@
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
-import type { QueueActionResponse } from "@proto/admin_pb";
+import type { CountedMail, QueueActionResponse } from "@proto/admin_pb";
 import { plural } from "@/lib/format";
 
 export interface Tally extends Pick<QueueActionResponse, "refused" | "lateGroups" | "mailings"> {
@@ -7,28 +7,36 @@ export interface Tally extends Pick<QueueActionResponse, "refused" | "lateGroups
   recipients: number;
   keptSeconds: number;
   skippedQuarantined: number;
+  skippedScheduled: number;
   asOf?: Timestamp;
+  /** What each call of a dry run has selected. */
+  pages: CountedMail[];
 }
 
 /** Follows the cursor of a queue action to its end, and adds up the responses. */
 export async function tally(
-  call: (cursor: string, sum: Tally) => Promise<QueueActionResponse>,
+  call: (cursor: string, sum: Tally, index: number) => Promise<QueueActionResponse>,
 ): Promise<Tally> {
   const sum: Tally = {
     messages: 0,
     recipients: 0,
     keptSeconds: 0,
     skippedQuarantined: 0,
+    skippedScheduled: 0,
+    pages: [],
     refused: [],
     lateGroups: [],
     mailings: [],
   };
   let cursor = "";
+  let index = 0;
   do {
-    const page = await call(cursor, sum);
+    const page = await call(cursor, sum, index++);
     sum.messages += Number(page.messagesTouched);
     sum.recipients += Number(page.recipientsTouched);
     sum.skippedQuarantined += Number(page.skippedQuarantined);
+    sum.skippedScheduled += Number(page.skippedScheduled);
+    if (page.counted) sum.pages.push(page.counted);
     sum.keptSeconds ||= page.keptSeconds;
     sum.asOf ??= page.asOf;
     sum.refused.push(...page.refused);
@@ -37,17 +45,6 @@ export async function tally(
     cursor = page.nextCursor;
   } while (cursor);
   return sum;
-}
-
-/** In a busy queue, messages change their state all the time. */
-const GROWTH_MAX = 1.1;
-
-/** Whether a second count is clearly more than the user has agreed to. */
-export function exceeds<T extends Pick<Tally, "messages" | "mailings">>(now: T, agreed: T) {
-  return (
-    now.messages > agreed.messages * GROWTH_MAX ||
-    now.mailings.some((id) => !agreed.mailings.includes(id))
-  );
 }
 
 /** "3 messages and 1 mailing". */

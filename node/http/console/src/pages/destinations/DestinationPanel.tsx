@@ -93,9 +93,7 @@ export function DestinationPanel({ destination }: { destination: string }) {
           </QueueButton>
         )}
         {!paused && <PauseButton destination={destination} />}
-        {paused && !isPause(delay) && (
-          <ResumeButton subject={destination} scope={{ destination }} />
-        )}
+        {paused && !isPause(delay) && <ResumeButton scope={{ destination }} />}
         <Action
           label="Test route"
           title={`Test the route to ${destination}`}

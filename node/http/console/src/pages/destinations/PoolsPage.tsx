@@ -106,12 +106,7 @@ function AddressPanel({ ip, ehloName, problem, receivers }: PoolAddressState) {
               title: "Actions",
               kind: "actions",
               cell: ({ receiver, pausedUntil }) =>
-                pausedUntil && (
-                  <ResumeButton
-                    subject={`${ip} at ${receiver}`}
-                    scope={{ "next-hop": receiver, source: ip }}
-                  />
-                ),
+                pausedUntil && <ResumeButton scope={{ "next-hop": receiver, source: ip }} />,
             },
           ]}
         />
