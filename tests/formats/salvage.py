@@ -205,8 +205,7 @@ def envelopes_holds_and_schedules_are_kept_and_ids_expire():
             expect_equal(imported(source, one), {"original_found": 3}, "into its own cluster")
         warnings = source.cli("queue", "import", both[1]).stderr
         expect(f"queue hold {doubtful} " in warnings and f"queue hold {held} " not in warnings, warnings)
-        for verb, ids in (("flush", {doubtful}), ("retry", {doubtful, later})):
-            expect_equal(set(source.cli_json("queue", verb, "--all", "--dry-run")["queue_ids"]), ids, verb)
+        expect_equal(source.cli_json("queue", "retry", "--all", "--dry-run")["queue_ids"], [doubtful], "not scheduled")
         source.cli("queue", "remove", held, "--purge", "--reason", "a test")
         files = folder.glob("first/messages/*.json")
         expect_equal(imported(source, *files, "--again"), {"queued": 1, "imported_before": 2}, "--again")

@@ -93,6 +93,21 @@ def deferred_at_mail(stage: Stage) -> None:
     expect("event=next_host" in stage.node.log_text(), "the log says why the first host was left")
 
 
+def second_host_is_paused(stage: Stage) -> None:
+    """The first is down."""
+    second = stage.host(SECOND)
+    stage.node.cli("destination", "pause", "--next-hop", "second.test", "--for", "1h")
+    try:
+        stage.send()
+        deferred = ("queue", "list", "--to", stage.recipient, "--state", "deferred")
+        wait_until(lambda: second.heard or stage.node.cli_json(*deferred)["messages"], SECONDS, "an attempt")
+        expect_equal(second.heard, [], "commands at the paused host")
+    finally:
+        stage.node.cli("destination", "resume", "--next-hop", "second.test")
+    stage.node.cli("queue", "retry", "--to", stage.recipient)
+    stage.arrives(second)
+
+
 def closing_at_mail(stage: Stage) -> None:
     stage.host(FIRST, MAIL="421 4.3.2 shutting down")
     stage.send()
@@ -218,6 +233,7 @@ def refuses_body(stage: Stage) -> None:
 
 CASES: tuple[tuple[str, typing.Callable[[Stage], typing.Optional[str]]], ...] = (
     ("451 to MAIL: the next host", deferred_at_mail),
+    ("a paused second host gets no mail", second_host_is_paused),
     ("421 to MAIL: the next host", closing_at_mail),
     ("hang-up after EHLO: the next host, never HELO", hangs_up_after_ehlo),
     ("silence after MAIL: the next host", silent_at_mail),
