@@ -2,6 +2,7 @@
 
 #include <initializer_list>
 
+#include "proto/queue_rows.pb.h"
 #include "queue/state/rows.h"
 #include "queue/testing/test_queue.h"
 

@@ -1,6 +1,8 @@
 // `holdfast kept ...`: copies of delivered mail, and dead letters.
 #include "ops/cli/commands/kept.h"
 
+#include <absl/time/clock.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <string>
@@ -192,10 +194,17 @@ bool PurgeAllPages(Session& session, admin::KeptPurgeRequest request,
   return true;
 }
 
-void RunPurge(Session& session, const CLI::App& verb, const admin::KeptPurgeRequest& request) {
+void RunPurge(Session& session, const CLI::App& verb, admin::KeptPurgeRequest request) {
   const bool asks = !request.dry_run() && ShouldAsk(session, verb);
   if (!request.dry_run() && !asks && !IsDeliberate(verb)) return session.Fail(kUnconfirmed);
   if (HasLetterConditions(request.selection()) && !NodeKnowsDeadLetters(session)) return;
+  // Copies that are made while the question is open were not counted.
+  if (asks && !request.selection().has_until()) {
+    const int64_t now_us = absl::ToUnixMicros(absl::Now());
+    request.mutable_selection()->mutable_until()->set_seconds(now_us / 1'000'000);
+    request.mutable_selection()->mutable_until()->set_nanos(
+        static_cast<int32_t>(now_us % 1'000'000) * 1000);
+  }
   admin::KeptPurgeRequest first = request;
   if (asks) first.set_dry_run(true);
   admin::KeptPurgeResponse total;
