@@ -164,7 +164,9 @@ std::vector<BodyRef> ApplyStep::ReferToSource(const command::Redelivery& redeliv
     return copy ? kept_.Refer(copy->content()) : std::vector<BodyRef>();
   }
   std::optional<MessageRow> message = LoadMessage(source.queue_id);
-  if (!message || message->held() || HasTemplate(*message)) return {};
+  if (!message || HasTemplate(*message)) return {};
+  const auto is_free = [](const OpenUnit& unit) { return !unit.row.held(); };
+  if (message->held() && std::ranges::none_of(LoadOpenUnits(source.queue_id), is_free)) return {};
   ShareContent(source.queue_id, *message);
   return kept_.Refer(message->bodies(0));
 }

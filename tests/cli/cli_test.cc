@@ -270,7 +270,8 @@ TEST_F(CliTest, ReroutingNamesWhereTo) {
   EXPECT_EQ(ran.out,
             "{\"messages_touched\":\"1\",\"recipients_touched\":\"1\",\"queue_ids\":["
             "\"01AAAAAAAAAAAA10\"],\"refused\":[],\"next_cursor\":\"\",\"late_groups\":[],"
-            "\"kept_seconds\":0,\"skipped_quarantined\":\"0\",\"mailings\":[]}\n");
+            "\"kept_seconds\":0,\"skipped_quarantined\":\"0\",\"skipped_scheduled\":\"0\","
+            "\"mailings\":[]}\n");
   EXPECT_EQ(backend_.calls().back().verb, "queue reroute");
   EXPECT_EQ(Run({"queue", "reroute", "--all", "--reason", "x"}).code, 2) << "without --to";
   EXPECT_EQ(Run({"queue", "reroute", "--all", "--to", "c.example"}).code, 2) << "unconfirmed";
@@ -286,7 +287,8 @@ TEST_F(CliTest, ActionsInJsonAddUpAllCalls) {
             "{\"messages_touched\":\"5\",\"recipients_touched\":\"5\",\"queue_ids\":["
             "\"01AAAAAAAAAAAA10\",\"01AAAAAAAAAAAA11\",\"01AAAAAAAAAAAA12\",\"01AAAAAAAAAAAA13\","
             "\"01AAAAAAAAAAAA14\"],\"refused\":[],\"next_cursor\":\"\",\"late_groups\":[],"
-            "\"kept_seconds\":0,\"skipped_quarantined\":\"0\",\"mailings\":[]}\n");
+            "\"kept_seconds\":0,\"skipped_quarantined\":\"0\",\"skipped_scheduled\":\"0\","
+            "\"mailings\":[]}\n");
 }
 
 TEST_F(CliTest, GroupsThatTheNodeDoesNotKnowAllOfAreNamed) {

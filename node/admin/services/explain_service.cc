@@ -407,6 +407,9 @@ absl::Status ExplainService::WhyHere(const AdminCall& call, const admin::WhyRequ
     AddOutcomeRule(recipient, &one);
     if (!own.empty()) {
       AddLine("now", own, advice, &one);
+    } else if (recipient.held()) {
+      AddLine("now", "held: " + shown.message().held_reason(),
+              format("run `holdfast queue release {}` to deliver it", request.queue_id()), &one);
     } else if (!wait.delay.outage().empty()) {
       AddLine("now", format("attempt {} follows the primary's return", recipient.attempts() + 1),
               "", &one);

@@ -313,7 +313,7 @@ bool WaitsFor(const MailSelection& selection, const command::Recipient& recipien
 
 bool MayWait(const MailSelection& selection, const queue::rows::MessageRow& message) {
   const auto& recipients = message.envelope().recipients();
-  return !message.held() && !message.envelope().has_redelivery() &&
+  return !message.envelope().has_redelivery() &&
          (selection.with_mailings || !message.envelope().has_variables()) &&
          HasTime(selection, message.accepted_us()) &&
          std::any_of(recipients.begin(), recipients.end(),
@@ -329,6 +329,7 @@ SelectedMail WaitingMailOf(const MailSelection& selection, queue::MessageView vi
   command::Envelope& envelope = *mail.content.mutable_envelope();
   envelope = queue::WithoutRecipients(*view.row.mutable_envelope());
   for (const queue::UnitView& unit : view.units) {
+    if (unit.row.held()) continue;
     for (const queue::rows::RecipientRow& row : unit.row.recipients()) {
       const auto& recipient = view.row.envelope().recipients(static_cast<int>(row.recipient()));
       if (row.end() != queue::rows::RecipientRow::OPEN || !WaitsFor(selection, recipient)) continue;
