@@ -270,6 +270,8 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
   absl::StatusOr<RedeliveryPlan> Plan(const admin::RedeliveryJob& job,
                                       const PolicySnapshot& policy) const {
     HOLDFAST_ASSIGN_OR_RETURN(RedeliveryPlan plan, PlanRedelivery(job, policy, parts_.clock.Now()));
+    HOLDFAST_RETURN_IF_ERROR(
+        ExpandRedeliveryAlias(policy, StoredLists(parts_.relay.tables().reader()), &plan));
     plan.users = parts_.records.Current();
     plan.forwarder = &parts_.forwarder;
     plan.suppressed = std::bind_front(&KeptService::SuppressionOf, this);
@@ -313,21 +315,19 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
     }
     const std::optional<smtp::Path> to =
         plan.to ? smtp::ParseMailbox(plan.to->address(), smtp::PathRules()).path : std::nullopt;
-    if (!to) return absl::OkStatus();
-    const std::vector<smtp::Path> targets =
-        RelayOnlyTargets(*to, policy, parts_.relay.tables().reader());
+    if (!to || !plan.targets.empty()) return absl::OkStatus();
     const HostedDomain* const domain = policy.hosted_domains()->Find(to->domain_key);
     if (domain != nullptr && !domain->has_primary()) {
-      return InvalidInput("to", "{} has no mailboxes; name one elsewhere{}", domain->name,
-                          targets.empty() ? "" : ", such as " + targets.front().mailbox());
+      return InvalidInput("to", "{} has no mailboxes; name an alias, or a mailbox elsewhere",
+                          domain->name);
     }
     HOLDFAST_ASSIGN_OR_RETURN(const bool refused,
                               IsRefusedByList(*to, policy, parts_.relay.tables().reader()));
     if (!refused) return absl::OkStatus();
     return WithCliHint(
-        InvalidInput(
-            "to", "{} is not in the recipient list of its domain; name a mailbox and not an alias",
-            to->mailbox()),
+        InvalidInput("to",
+                     "{} is not in the recipient list of its domain; name a mailbox or an alias",
+                     to->mailbox()),
         ", or run `holdfast recipients add` first");
   }
 
@@ -416,7 +416,8 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
         const command::Envelope& envelope = mail.content.envelope();
         response->set_messages(response->messages() + 1);
         response->set_recipients(response->recipients() +
-                                 (plan.to ? 1 : static_cast<uint64_t>(envelope.recipients_size())));
+                                 (plan.to ? std::max<uint64_t>(plan.targets.size(), 1)
+                                          : static_cast<uint64_t>(envelope.recipients_size())));
         response->set_bytes(response->bytes() + envelope.content_bytes());
       }
       return absl::OkStatus();

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "node/backup_mx/hosted/recipient_resolver.h"
+#include "node/backup_mx/hosted/alias_expansion.h"
 #include "node/config/mail_rules.h"
 #include "node/replication/control/domain_patterns.h"
 #include "node/replication/control/hosted_domains.h"
@@ -23,15 +23,7 @@ std::string AddressOf(const Recipient& one) {
 }
 
 bool MayBeLateAlias(const Recipient& one, const PolicySnapshot& policy) {
-  return one.alias.empty() && HasRelayOnlyAliases(policy, one.destination);
-}
-
-// `aliased` is false if it is no alias, or an invalid one.
-absl::StatusOr<Resolution> ResolveLateAlias(const smtp::Path& address, const PolicySnapshot& policy,
-                                            const ListLookup& lookup) {
-  if (!HasRelayOnlyAliases(policy, address.domain_key)) return Resolution();
-  absl::StatusOr<Resolution> found = ResolveRecipient(address, policy, lookup);
-  return absl::IsFailedPrecondition(found.status()) ? Resolution() : found;
+  return !one.is_checked && one.alias.empty() && policy.Accepting(one.destination) != nullptr;
 }
 
 void ForwardAddedRecipients(const smtp::Envelope& received, const PolicySnapshot& policy,
@@ -56,6 +48,8 @@ void AddTargets(const Recipient& alias, const Resolution& found, bool trusted,
                 std::vector<Recipient>* recipients) {
   for (const smtp::Path& target : found.targets) {
     Recipient& one = recipients->emplace_back(alias);
+    if (!one.orcpt) one.orcpt = smtp::OrcptFor(AddressOf(alias));
+    if (&target != &found.targets.front()) one.notify = smtp::WithoutSuccess(one.notify);
     one.local_part = target.local_part;
     one.domain = target.domain;
     one.destination = target.domain_key;
@@ -70,7 +64,7 @@ bool MayHaveLateAliases(const smtp::Envelope& received, const smtp::Envelope& fi
                         const PolicySnapshot& policy) {
   const auto is_alias = [&policy](const Recipient& one) { return MayBeLateAlias(one, policy); };
   const auto is_alias_copy = [&policy](const smtp::Path& one) {
-    return HasRelayOnlyAliases(policy, one.domain_key);
+    return policy.Accepting(one.domain_key) != nullptr;
   };
   return std::ranges::any_of(filtered.recipients, is_alias) ||
          std::ranges::any_of(filtered.rules.copies, is_alias_copy) ||
@@ -87,8 +81,7 @@ absl::StatusOr<smtp::Envelope> WithLateAliases(const smtp::Envelope& received,
   for (Recipient& one : filtered.recipients) {
     Resolution found;
     if (MayBeLateAlias(one, policy)) {
-      HOLDFAST_ASSIGN_OR_RETURN(found,
-                                ResolveLateAlias(MailboxPath(AddressOf(one)), policy, lookup));
+      HOLDFAST_ASSIGN_OR_RETURN(found, ExpandAlias(MailboxPath(AddressOf(one)), policy, lookup));
     }
     if (found.aliased) {
       AddTargets(one, found, filtered.trusted, &recipients);
@@ -101,8 +94,7 @@ absl::StatusOr<smtp::Envelope> WithLateAliases(const smtp::Envelope& received,
                 [&known](const Recipient& one) { return !known.insert(AddressOf(one)).second; });
   filtered.recipients = std::move(recipients);
   for (const smtp::Path& copy : std::exchange(filtered.rules.copies, {})) {
-    HOLDFAST_ASSIGN_OR_RETURN(Resolution found, ResolveLateAlias(copy, policy, lookup));
-    if (!found.aliased) found.targets = {copy};
+    HOLDFAST_ASSIGN_OR_RETURN(Resolution found, ExpandAlias(copy, policy, lookup));
     std::ranges::move(found.targets, std::back_inserter(filtered.rules.copies));
   }
   return filtered;

@@ -1,7 +1,6 @@
 // node/backup_mx/forwarding/late_aliases.h
 // RCPT expands the alias that the client names. A rule, postmaster_address or a milter can then add
-// an alias of a domain that forwards or has no primary. No other server knows such an alias, so it
-// is expanded before the message is queued.
+// another. WithLateAliases() applies ExpandAlias() to these before the message is queued.
 // Threads: pure functions; only `lookup` reads.
 #pragma once
 
@@ -17,7 +16,7 @@ bool MayHaveLateAliases(const smtp::Envelope& received, const smtp::Envelope& fi
                         const PolicySnapshot& policy);
 
 // Also marks as forwarded the outside recipients that a milter has added to forwarded mail.
-// Errors: those of `lookup`.
+// Errors: those of ExpandAlias().
 absl::StatusOr<smtp::Envelope> WithLateAliases(const smtp::Envelope& received,
                                                smtp::Envelope filtered,
                                                const PolicySnapshot& policy,

@@ -6,8 +6,8 @@
 
 #include "base/text.h"
 #include "node/backup_mx/forwarding/srs.h"
+#include "node/backup_mx/hosted/alias_expansion.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
-#include "node/backup_mx/hosted/recipient_resolver.h"
 #include "node/common/await_callback.h"
 #include "node/config/mail_rules.h"
 #include "node/replication/control/domain_patterns.h"
@@ -164,14 +164,15 @@ bool SrsBounces::Count(std::string_view mailbox) {
 
 std::vector<smtp::Path> SrsBounces::TargetsOfOwnMail(const PolicySnapshot& policy,
                                                      const smtp::Path& to) const {
-  const TableReader& tables = recipients_.parts().tables.reader();
   const std::optional<ForwardingSettings>& forwarding = policy.settings().forwarding;
-  if (!forwarding || to.domain_key != forwarding->domain)
-    return RelayOnlyTargets(to, policy, tables);
-  const absl::StatusOr<smtp::Path> sender = forwarder_.Decode(policy.settings(), to);
-  std::vector<smtp::Path> targets = RelayOnlyTargets(sender.value_or(to), policy, tables);
-  if (targets.empty() && sender.ok()) targets = {*sender};
-  return targets;
+  const smtp::Path named = forwarding && to.domain_key == forwarding->domain
+                               ? forwarder_.Decode(policy.settings(), to).value_or(to)
+                               : to;
+  // After an error the mail goes to the address itself. If it fails there, it is a dead letter.
+  Resolution found = ExpandAlias(named, policy, StoredLists(recipients_.parts().tables.reader()))
+                         .value_or(UnaliasedAddress(named));
+  if (!found.aliased && named == to) return {};
+  return std::move(found.targets);
 }
 
 std::optional<RecipientDecision> SrsBounces::Explain(const PolicySnapshot& policy,

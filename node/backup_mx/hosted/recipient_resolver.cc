@@ -208,19 +208,6 @@ absl::StatusOr<Resolution> ResolveRecipient(const smtp::Path& address, const Pol
   return expansion.Take();
 }
 
-bool HasRelayOnlyAliases(const PolicySnapshot& policy, std::string_view domain) {
-  const HostedDomain* const hosted = policy.hosted_domains()->Find(domain);
-  return hosted != nullptr && (!hosted->has_primary() || hosted->profile->forward);
-}
-
-std::vector<smtp::Path> RelayOnlyTargets(const smtp::Path& address, const PolicySnapshot& policy,
-                                         const TableReader& reader) {
-  if (!HasRelayOnlyAliases(policy, address.domain_key)) return {};
-  absl::StatusOr<Resolution> found = ResolveRecipient(address, policy, StoredLists(reader));
-  if (!found.ok() || !found->aliased) return {};
-  return std::move(found->targets);
-}
-
 absl::StatusOr<bool> IsRefusedByList(const smtp::Path& address, const PolicySnapshot& policy,
                                      const TableReader& reader) {
   const HostedDomain* const domain = policy.hosted_domains()->Find(address.domain_key);

@@ -51,12 +51,6 @@ absl::StatusOr<Resolution> ResolveRecipient(const smtp::Path& address, const Pol
                                             const ListLookup& lookup,
                                             std::vector<std::string>* steps = nullptr);
 
-// Whether the domain forwards or has no primary, so that only this relay knows some of its aliases.
-bool HasRelayOnlyAliases(const PolicySnapshot& policy, std::string_view domain);
-// See LocalAccounts::TargetsOf(). Also empty after an error.
-std::vector<smtp::Path> RelayOnlyTargets(const smtp::Path& address, const PolicySnapshot& policy,
-                                         const TableReader& reader);
-
 // Whether the address is in a LIST_ONLY domain whose recipient list lacks it. Ignores aliases.
 absl::StatusOr<bool> IsRefusedByList(const smtp::Path& address, const PolicySnapshot& policy,
                                      const TableReader& reader);

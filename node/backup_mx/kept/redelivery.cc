@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "node/backup_mx/forwarding/dmarc_guard.h"
+#include "node/backup_mx/hosted/alias_expansion.h"
 #include "node/common/error_detail.h"
+#include "node/config/mail_rules.h"
 #include "node/security/auth/users.h"
 #include "queue/state/rows.h"
 #include "smtp/protocol/address.h"
@@ -116,7 +118,8 @@ command::Envelope RedeliveredEnvelope(const RedeliveryPlan& plan, SelectedMail& 
       if (is_tracked) envelope.mutable_redelivery()->add_source_addresses(recipient.address());
     }
     envelope.clear_recipients();
-    *envelope.add_recipients() = *plan.to;
+    if (plan.targets.empty()) *envelope.add_recipients() = *plan.to;
+    for (const command::Recipient& target : plan.targets) *envelope.add_recipients() = target;
   }
   for (command::Recipient& recipient : *envelope.mutable_recipients()) {
     recipient.set_notify(command::NOTIFY_NEVER);
@@ -137,9 +140,15 @@ absl::Status ForwardRedelivery(const RedeliveryPlan& plan, const PolicySnapshot&
   const std::optional<ForwardingSettings>& forwarding = policy.settings().forwarding;
   if (plan.forwarder == nullptr || !forwarding || envelope.standing() != command::STANDING_STRANGER)
     return absl::OkStatus();
-  if (plan.to && policy.Accepting(plan.to->destination()) == nullptr) {
-    envelope.mutable_recipients(0)->set_forwarded_for(
-        original.forwarded_for().empty() ? original.address() : original.forwarded_for());
+  const auto is_outside = [&policy](const command::Recipient& one) {
+    return policy.Accepting(MailboxPath(one.address()).domain_key) == nullptr;
+  };
+  if (plan.to && std::ranges::any_of(envelope.recipients(), is_outside)) {
+    for (command::Recipient& one : *envelope.mutable_recipients()) {
+      if (!is_outside(one)) continue;
+      one.set_forwarded_for(original.forwarded_for().empty() ? original.address()
+                                                             : original.forwarded_for());
+    }
     enqueue->set_held_reason(ReasonNotToForward({forwarding->domain,
                                                  plan.forwarder->env().hostname,
                                                  envelope.sender(),
@@ -190,6 +199,24 @@ absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
     HOLDFAST_ASSIGN_OR_RETURN(plan.to, MailboxOf(job.to()));
   }
   return plan;
+}
+
+absl::Status ExpandRedeliveryAlias(const PolicySnapshot& policy, const ListLookup& lookup,
+                                   RedeliveryPlan* plan) {
+  // One command has up to 200 messages, each with all targets.
+  constexpr size_t kTargetsMax = 20;
+  if (!plan->to) return absl::OkStatus();
+  const auto found = ExpandAlias(MailboxPath(plan->to->address()), policy, lookup);
+  if (absl::IsFailedPrecondition(found.status()))
+    return InvalidInput("to", "{}", Message(found.status()));
+  if (!found.ok() || !found->aliased) return found.status();
+  if (found->targets.size() > kTargetsMax) {
+    return InvalidInput("to",
+                        "the alias has {} targets, and at most {} are possible; name a mailbox",
+                        found->targets.size(), kTargetsMax);
+  }
+  plan->targets = RecipientsOf(*plan->to, *found, policy);
+  return absl::OkStatus();
 }
 
 uint64_t SkipCopies(const queue::TablesReader& rows, const RedeliveryPlan& plan, MailPage* page,

@@ -11,9 +11,11 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "node/backup_mx/forwarding/forwarder.h"
+#include "node/backup_mx/hosted/hosted_tables.h"
 #include "node/backup_mx/kept/mail_selection.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/control/records.h"
@@ -24,7 +26,8 @@ namespace holdfast::node {
 struct RedeliveryPlan {
   queue::QueueId job;
   MailSelection selection;
-  std::optional<command::Recipient> to;  // Absent: the original recipients.
+  std::optional<command::Recipient> to;     // Absent: the original recipients.
+  std::vector<command::Recipient> targets;  // Those of `to`, if it is an alias.
   // See admin::SkippedCopies.
   bool skips_dsns = false;
   bool skips_spam = false;
@@ -43,6 +46,10 @@ struct RedeliveryPlan {
 // left out, but not mail that a wrong clock has dated after `now`.
 absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
                                               const PolicySnapshot& policy, absl::Time now);
+
+// Sets `targets`. Refuses an alias that is invalid, or has more than 20 targets.
+absl::Status ExpandRedeliveryAlias(const PolicySnapshot& policy, const ListLookup& lookup,
+                                   RedeliveryPlan* plan);
 
 // Removes the recipients that are not to be redelivered, counts them, and returns their number.
 uint64_t SkipCopies(const queue::TablesReader& rows, const RedeliveryPlan& plan, MailPage* page,

@@ -133,8 +133,8 @@ def aliases_are_expanded_wherever_they_are_named(world):
         expect_equal([(bool(SRS.fullmatch(sender)), to) for sender, to, _ in arrivals],
                      [(True, ANNA), (True, "ben@post.example"), (True, "junk@post.example")], "a milter's targets")
         world.change_policy(lambda _: before)
-    refused = world.node.cli("redeliver", "--failed", "--all", "--deliver-to", CHAIR, check=False)
-    expect(f"such as {ANNA}" in refused.stderr, refused.stderr)
+    refused = world.node.cli("redeliver", "--failed", "--all", "--deliver-to", "nobody@club.example", check=False)
+    expect("has no mailboxes" in refused.stderr, refused.stderr)
     expect("accepts only its aliases" in world.node.cli("explain", "nobody@club.example").stdout, "an unknown address")
 
 
