@@ -8,10 +8,12 @@
 #include "node/admin/services/mailing_service.h"
 #include "node/admin/services/pool_service.h"
 #include "node/admin/services/suppression_service.h"
+#include "node/bulk/mailing/mailing_filters.h"
 #include "node/bulk/mailing/mailing_parts.h"
 #include "node/bulk/mailing/mailing_routes.h"
 #include "node/bulk/templates/template_routes.h"
 #include "node/http/compat/provider_routes.h"
+#include "node/inbound/filter/mail_filters.h"
 #include "node/open_files.h"
 #include "node/outbound/feedback/tracking_routes.h"
 #include "node/outbound/pools/pools.h"
@@ -74,12 +76,20 @@ void BulkServices::Start() {
   QueueGroups& queues = node_.relay->queues();
   const auto estimator = std::make_shared<MailingEstimator>(
       MailingEstimator::Parts{env, queues.shares(), queues.pools().holders()});
+  const auto next_queue_id = [this] { return node_.relay->submit().NextQueueId(); };
+  // They are created later, but before any request is served.
+  const auto filters = [this] {
+    return std::vector<smtp::SessionCheckSource*>{&node_.filters->policy_servers(),
+                                                  node_.filters.get()};
+  };
   mailings_ = node_.shutdown.Make<Mailings>(
       StopPhase::kSubmitters,
       MailingParts{
           env, FreshRowsOf(env), *node_.store, node_.limits.rates(), node_.domains->checks(),
-          node_.relay->tables().reader(), [this] { return node_.relay->submit().NextQueueId(); },
-          [this] { return node_.LacksPort(peer_call::Port::API); },
+          node_.relay->tables().reader(),
+          std::make_shared<MailingFilters>(
+              MailingFilters::Parts{env, filters, node_.io.executors(), next_queue_id}),
+          next_queue_id, [this] { return node_.LacksPort(peer_call::Port::API); },
           [estimator](const queue::MailingStatus& status) { return estimator->Estimate(status); }});
   // Ends a check for which a mailing's warnings wait.
   node_.shutdown.Add(StopPhase::kSubmitters, [this] { node_.domains->checks().Stop(); });
@@ -104,8 +114,8 @@ void BulkServices::Serve(std::vector<std::unique_ptr<grpc::Service>>* services) 
   AddTrackingRoutes(api_->router(), *suppression_, feedback_->tracking());
   feedback_->AddRoutes(api_->router());
   services->push_back(feedback_->MakeService());
-  AddProviderRoutes({env, api_->submitter(), api_->idempotency(), *mailings_,
-                     suppression_->suppressions(), *templates_, node_.history.history()},
+  AddProviderRoutes({env, api_->submitter(), *mailings_, suppression_->suppressions(), *templates_,
+                     node_.history.history()},
                     api_->router());
   services->push_back(MakePoolService({env, node_.relay->queues()}));
   services->push_back(MakeApiKeyService(

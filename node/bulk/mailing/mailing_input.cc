@@ -246,18 +246,16 @@ absl::StatusOr<StoredRecipients> CheckMailingRecipients(const smtp::MessageTempl
     if (stored.ok() && rules.readdress) {
       if (absl::Status allowed = rules.readdress(compiled, recipients[i], &*stored); !allowed.ok())
         stored = allowed;
+      if (absl::IsUnavailable(stored.status())) return stored.status();
     }
     if (stored.ok() && (rules.keep_duplicates || seen.insert(std::move(key)).second)) {
       valid.push_back(*std::move(stored));
+      if (rules.valid_rows != nullptr) rules.valid_rows->push_back(static_cast<uint32_t>(i));
     } else if (stored.ok()) {
       response->set_duplicates(response->duplicates() + 1);
     } else {
-      response->set_invalid(response->invalid() + 1);
-      if (response->problems_size() == kMailingProblemsMax) continue;
-      admin::MailingProblem& problem = *response->add_problems();
-      problem.set_index(static_cast<uint32_t>(i));
-      problem.set_address(MendUtf8(recipients[i].address().substr(0, kMailingLabelBytesMax)));
-      problem.set_text(MendUtf8(Message(stored.status())));
+      AddMailingProblem(static_cast<uint32_t>(i), recipients[i].address(), Message(stored.status()),
+                        response);
     }
   }
   response->set_valid(static_cast<uint32_t>(valid.size()));
@@ -267,11 +265,26 @@ absl::StatusOr<StoredRecipients> CheckMailingRecipients(const smtp::MessageTempl
                         "the template has an unsubscribe link, but there is no unsubscribe URL; "
                         "set unsubscribe_url in the stream's policy");
   }
+  return RefuseRecipients(response);
+}
+
+void AddMailingProblem(uint32_t index, std::string_view address, std::string_view text,
+                       admin::MailingResponse* response) {
+  response->set_invalid(response->invalid() + 1);
+  if (response->problems_size() == kMailingProblemsMax) return;
+  admin::MailingProblem& problem = *response->add_problems();
+  problem.set_index(index);
+  problem.set_address(MendUtf8(address.substr(0, kMailingLabelBytesMax)));
+  problem.set_text(MendUtf8(text));
+}
+
+absl::Status RefuseRecipients(admin::MailingResponse* response) {
   response->set_refused(true);
+  const uint32_t rows = response->valid() + response->invalid() + response->duplicates();
   const admin::MailingProblem& first = response->problems(0);
   return MakeStatus(absl::StatusCode::kInvalidArgument,
                     "{} of {} recipients cannot be sent to; the first has index {}: {}",
-                    response->invalid(), recipients.size(), first.index(), first.text());
+                    response->invalid(), rows, first.index(), first.text());
 }
 
 absl::Status PreviewMailing(const smtp::MessageTemplate& compiled,

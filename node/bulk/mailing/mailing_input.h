@@ -53,10 +53,12 @@ struct RecipientRules {
   uint64_t message_bytes_max = std::numeric_limits<uint64_t>::max();
   // Asked before each recipient. If it returns true, the check ends with kUnavailable.
   std::function<bool()> is_late = [] { return false; };
-  // Applies the policy's rules and routes to a valid recipient. An error makes it invalid.
+  // Applies the policy's rules and routes to a valid recipient. An error makes it invalid, except
+  // that kUnavailable ends the check.
   std::function<absl::Status(const smtp::MessageTemplate&, const admin::MailingRecipient&,
                              command::MailingRecipient*)>
       readdress = nullptr;
+  std::vector<uint32_t>* valid_rows = nullptr;  // Unless null, gets the index of each valid one.
 };
 // Returns the valid recipients, and puts the counts and problems into `response`. If the error is
 // about recipients, the response is marked as refused.
@@ -64,6 +66,12 @@ absl::StatusOr<StoredRecipients> CheckMailingRecipients(const smtp::MessageTempl
                                                         const RequestRecipients& recipients,
                                                         const RecipientRules& rules,
                                                         admin::MailingResponse* response);
+
+// Counts an invalid recipient, and lists it unless the response has kMailingProblemsMax.
+void AddMailingProblem(uint32_t index, std::string_view address, std::string_view text,
+                       admin::MailingResponse* response);
+// Marks a response with problems as refused, and returns the error.
+absl::Status RefuseRecipients(admin::MailingResponse* response);
 
 // Sets the response's `preview`. The URL gets no token, so it cannot unsubscribe anybody.
 absl::Status PreviewMailing(const smtp::MessageTemplate& compiled,

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -25,6 +26,7 @@
 namespace holdfast::node {
 
 class DomainWatch;
+class MailingFilters;
 class TableReader;
 
 struct MailingParts : NodeEnv {
@@ -33,6 +35,7 @@ struct MailingParts : NodeEnv {
   SenderRateLimiter& rates;
   DomainWatch& domains;
   const TableReader& tables;
+  std::shared_ptr<MailingFilters> filters;
   std::function<std::string()> next_queue_id;
   std::function<bool()> no_member_has_api = [] { return false; };  // True only if it is certain.
   // May block briefly. May be null.

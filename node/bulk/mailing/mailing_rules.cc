@@ -2,8 +2,12 @@
 
 #include <algorithm>
 
+#include "node/backup_mx/hosted/alias_expansion.h"
 #include "node/inbound/submit/envelope_codec.h"
+#include "node/replication/control/feature_level.h"
 #include "node/replication/env/node_health.h"
+#include "queue/state/mailings.h"
+#include "smtp/protocol/esmtp_params.h"
 
 namespace holdfast::node {
 namespace {
@@ -22,10 +26,12 @@ void StoreRewrite(const smtp::MatchedAddress& match, command::AppliedRules* rule
 
 }  // namespace
 
-MailingRules::MailingRules(const NodeEnv& env, const std::string& client, const std::string& user,
-                           const smtp::Path& from)
+MailingRules::MailingRules(const NodeEnv& env, const TableReader& tables, const std::string& client,
+                           const std::string& user, const smtp::Path& from)
     : policy_(env.policy.Current()),
       accounts_(env.health.local_accounts()),
+      tables_(tables),
+      expands_aliases_(env.level.Has(Feature::kRules)),
       from_(from),
       rules_(policy_->settings(), {smtp::IpAddress::Parse(client), user}, from),
       message_(rules_.ForMessage()) {}
@@ -55,12 +61,12 @@ void MailingRules::AddTo(command::Envelope* envelope) const {
 }
 
 absl::Status MailingRules::ApplyTo(const smtp::MessageTemplate& compiled,
-
                                    command::MailingRecipient* recipient) const {
+  const bool is_hosted = policy_->Accepting(recipient->destination()) != nullptr;
   if (policy_->routes_by_address())
     recipient->set_destination(
         policy_->DestinationOf(recipient->address(), recipient->destination()));
-  if (rules_.empty()) return absl::OkStatus();
+  if (rules_.empty() && !is_hosted) return absl::OkStatus();
   const smtp::Path original = MailboxPath(recipient->address());
   const RecipientActions actions = rules_.ForRecipient(original);
   if (actions.rejection) return absl::InvalidArgumentError(*actions.rejection);
@@ -73,7 +79,10 @@ absl::Status MailingRules::ApplyTo(const smtp::MessageTemplate& compiled,
     // From was decided, and checked against the permitted senders, for the whole mailing.
     std::erase_if(matched, [](const auto& one) { return one.field == &smtp::kFromField; });
   }
-  if (actions.rules.empty() && matched.empty()) return absl::OkStatus();
+  if (actions.rules.empty() && matched.empty()) {
+    HOLDFAST_ASSIGN_OR_RETURN(const Resolution found, Expand(original));
+    if (!found.aliased) return absl::OkStatus();
+  }
   command::AppliedRules& rules = *recipient->mutable_rules();
   for (const smtp::MatchedAddress& one : matched) {
     StoreRewrite(one, &rules);
@@ -82,19 +91,48 @@ absl::Status MailingRules::ApplyTo(const smtp::MessageTemplate& compiled,
       AddRuleName(one.rewrite->rule, &rules);
   }
   for (const MailRule* rule : actions.rules) rules.add_names(rule->name);
-  const auto add = [&](const smtp::Path& to, bool is_copy) {
-    AddRecipient(*policy_, accounts_.Resolve(*policy_, to), is_copy,
-                 recipient->mutable_delivered_to());
+  return Readdress(actions, recipient);
+}
+
+absl::StatusOr<Resolution> MailingRules::Expand(const smtp::Path& address) const {
+  // An alias that the policy suppresses must end as suppressed, and not reach its targets.
+  if (!expands_aliases_ || policy_->Suppressed(address.mailbox()) != nullptr)
+    return UnaliasedAddress(address);
+  absl::StatusOr<Resolution> found = ExpandAlias(address, *policy_, StoredLists(tables_));
+  if (!absl::IsFailedPrecondition(found.status())) return found;
+  // The cause may name other addresses.
+  return absl::InvalidArgumentError(
+      "it leads to an invalid alias; `holdfast recipients check` shows the cause");
+}
+
+absl::Status MailingRules::Readdress(const RecipientActions& actions,
+                                     command::MailingRecipient* recipient) const {
+  const std::string& address = recipient->address();
+  auto& delivered_to = *recipient->mutable_delivered_to();
+  bool is_aliased = false;
+  const auto add = [&](const smtp::Path& to, bool is_copy) -> absl::Status {
+    HOLDFAST_ASSIGN_OR_RETURN(const Resolution found, Expand(accounts_.Resolve(*policy_, to)));
+    for (const smtp::Path& one : found.targets) AddRecipient(*policy_, one, is_copy, &delivered_to);
+    is_aliased = is_aliased || found.aliased;
+    return absl::OkStatus();
   };
-  for (const smtp::Path& to : actions.redirects) add(to, /*is_copy=*/false);
-  for (const command::Recipient& to : recipient->delivered_to()) {
-    command::AppliedRules::Redirect& redirect = *rules.add_redirects();
-    redirect.set_from(recipient->address());
+  for (const smtp::Path& to : actions.redirects)
+    HOLDFAST_RETURN_IF_ERROR(add(to, /*is_copy=*/false));
+  if (actions.redirects.empty())
+    HOLDFAST_RETURN_IF_ERROR(add(MailboxPath(address), /*is_copy=*/false));
+  for (command::Recipient& to : delivered_to) {
+    if (actions.redirects.empty() && (!is_aliased || to.address() == address)) continue;
+    if (is_aliased) to.set_orcpt(smtp::OrcptFor(address).value_or(""));
+    // The message is rendered for `from`, so that no target reads the address of another.
+    command::AppliedRules::Redirect& redirect = *recipient->mutable_rules()->add_redirects();
+    redirect.set_from(address);
     redirect.set_to(to.address());
   }
-  if (actions.redirects.empty()) add(original, /*is_copy=*/false);
-  for (const smtp::Path& to : actions.copies) add(to, /*is_copy=*/true);
-  return absl::OkStatus();
+  for (const smtp::Path& to : actions.copies) HOLDFAST_RETURN_IF_ERROR(add(to, /*is_copy=*/true));
+  if (!is_aliased || recipient->ByteSizeLong() <= queue::kMailingRecipientBytesMax)
+    return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "its alias has too many targets for a mailing; list them instead");
 }
 
 }  // namespace holdfast::node

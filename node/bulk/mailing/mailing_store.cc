@@ -121,6 +121,46 @@ std::vector<LateGroup> MailingStore::TryCatchUp(absl::Time deadline) const {
                            std::min(kMailingCatchUpRound, (deadline - parts_.clock.Now()) / 2));
 }
 
+absl::Status MailingStore::CheckCampaign(const command::MailingDefinition& part,
+                                         absl::Time deadline) const {
+  const std::optional<queue::QueueId> id = queue::QueueId::Parse(part.envelope().mailing());
+  if (!id) return absl::OkStatus();
+  const GroupId home = GroupOf(*id);
+  HOLDFAST_RETURN_IF_ERROR(CatchUp({home}, deadline));
+  const auto state = queue::ReadMailingState(GroupReader(*parts_.groups.Rows(home)), *id);
+  if (!state.ok() || state->phase() != command::MailingState::CANCELLED) return absl::OkStatus();
+  return absl::InvalidArgumentError("campaign: it was cancelled; use another name");
+}
+
+absl::Status MailingStore::CheckBatches(const queue::QueueId& id, uint32_t batches,
+                                        absl::Time deadline) const {
+  // Any group may have a batch with a higher number, which the start would drop.
+  std::vector<GroupId> groups;
+  for (uint32_t i = 0; i < parts_.queue_groups; ++i) groups.push_back(GroupOf(id, i));
+  HOLDFAST_RETURN_IF_ERROR(CatchUp(groups, deadline));
+  const MailingRows rows(parts_);
+  for (uint32_t number = 0; number < batches; ++number) {
+    const absl::Status read = queue::ReadBatch(rows.Of(GroupOf(id, number)), id, number).status();
+    if (absl::IsNotFound(read)) {
+      return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                        "batch {} is missing; batches are numbered from 0. Store it, then start "
+                        "the mailing",
+                        number);
+    }
+    HOLDFAST_RETURN_IF_ERROR(read);
+  }
+  for (const GroupId group : groups) {
+    HOLDFAST_ASSIGN_OR_RETURN(const std::vector<queue::NumberedBatch> beyond,
+                              queue::ListBatches(rows.Of(group), id, batches, 1));
+    if (beyond.empty()) continue;
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "batch {} is stored, but the request counts only {}; start the mailing with "
+                      "all its batches",
+                      beyond.front().number, batches);
+  }
+  return absl::OkStatus();
+}
+
 absl::Status MailingStore::Propose(GroupId group, queue::MailingProposal given,
                                    absl::Time deadline) const {
   deadline = std::min(deadline, parts_.clock.Now() + kMailingStepMax);

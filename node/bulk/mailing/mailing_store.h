@@ -54,6 +54,11 @@ class MailingStore {
   absl::StatusOr<queue::MailingStatus> Find(const MailingCaller& caller,
                                             const queue::QueueId& id) const;
 
+  // Refuses a new part of a cancelled campaign, which would not be delivered.
+  absl::Status CheckCampaign(const command::MailingDefinition& part, absl::Time deadline) const;
+  // kFailedPrecondition unless the stored batches are exactly those from 0 to `batches` - 1.
+  absl::Status CheckBatches(const queue::QueueId& id, uint32_t batches, absl::Time deadline) const;
+
   absl::Status Propose(GroupId group, queue::MailingProposal proposal, absl::Time deadline) const;
   // The serialized template, from the mailing's row in `group`.
   absl::StatusOr<std::string> ReadTemplate(GroupId group, const queue::rows::MailingRow& row) const;

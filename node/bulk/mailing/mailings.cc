@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -11,6 +12,7 @@
 #include "base/text.h"
 #include "node/bulk/mailing/control_headers.h"
 #include "node/bulk/mailing/foreign_content.h"
+#include "node/bulk/mailing/mailing_filters.h"
 #include "node/bulk/mailing/mailing_input.h"
 #include "node/bulk/mailing/mailing_rules.h"
 #include "node/bulk/mailing/mailing_store.h"
@@ -78,7 +80,7 @@ class MailingWrite {
   absl::Status CheckOwner(const std::string& user, const std::string& stream,
                           const std::string& from, uint64_t message_bytes);
   absl::Status CheckOwner(const command::Envelope& envelope);
-  RecipientRules RulesFor(bool skip_invalid, bool keep_duplicates) const {
+  RecipientRules RulesFor(bool skip_invalid, bool keep_duplicates) {
     return {owner_.stream.unsubscribe_url,
             skip_invalid,
             keep_duplicates,
@@ -89,7 +91,8 @@ class MailingWrite {
               HOLDFAST_RETURN_IF_ERROR(owner_.rules->ApplyTo(compiled, one));
               return BindToProviders(parts_, *owner_.rules, given.headers(),
                                      one->mutable_providers());
-            }};
+            },
+            &valid_rows_};
   }
   // Adds the warnings, and for an operator the suppressions, to the response. Refuses a mailing
   // whose unsubscribe link cannot work.
@@ -102,8 +105,6 @@ class MailingWrite {
   // Counts the recipients against the owner's limit.
   absl::Status Admit(size_t recipients, size_t bytes) const;
   absl::Status AdmitDraft() const;
-  // Refuses a new part of a cancelled campaign, which would not be delivered.
-  absl::Status CheckCampaign() const;
 
   // Sets `definition_` from an earlier request with this id. Returns whether there was one.
   absl::StatusOr<bool> AdoptEarlier(const std::string& digest);
@@ -112,11 +113,14 @@ class MailingWrite {
   }
   void Define(const admin::CreateMailingRequest& request, const smtp::MessageTemplate& compiled,
               const admin::StartMailingRequest& start);
+  // Has the milters and policy servers check those of the batches, numbered from `first`, that are
+  // not stored yet. Removes the recipients that they refuse.
+  absl::Status Filter(const smtp::MessageTemplate& compiled, uint32_t first,
+                      std::span<StoredRecipients> batches, bool skip_invalid);
   absl::Status StoreAll(std::vector<StoredRecipients> batches, const std::string& digest);
   absl::Status StoreBatch(uint32_t number, const std::string& digest,
                           const StoredRecipients& recipients, bool with_omitted_rows);
   absl::StatusOr<queue::rows::BatchRow> StoredBatch(uint32_t number) const;
-  absl::Status CheckBatches(uint32_t batches) const;
   absl::Status ProposeStart(uint32_t batches, const MailingTimes& times) const;
   absl::Status ProposeChange(ChangeMailing change) const;
 
@@ -127,7 +131,8 @@ class MailingWrite {
   QueueId id_;
   MailingOwner owner_;
   command::MailingDefinition definition_;
-  std::string template_;  // Serialized.
+  std::string template_;              // Serialized.
+  std::vector<uint32_t> valid_rows_;  // See RecipientRules.
   bool asks_for_draft_ = false;
 };
 
@@ -163,7 +168,7 @@ absl::Status MailingWrite::CheckOwner(const std::string& user, const std::string
   owner_.user = user;
   const std::string& client =
       definition_.has_envelope() ? definition_.envelope().client() : caller_.client;
-  owner_.sender = owner_.rules.emplace(parts_, client, user, *sender).sender();
+  owner_.sender = owner_.rules.emplace(parts_, parts_.tables, client, user, *sender).sender();
   uint64_t bytes_max = policy->settings().limits.message_bytes_max;
   if (!user.empty()) {
     const std::optional<record::User> record = FindUser(*parts_.records.Current(), user);
@@ -246,16 +251,6 @@ absl::Status MailingWrite::Admit(size_t recipients, size_t bytes) const {
   const std::optional<absl::Status> taken = answer.Wait(wait);
   if (taken && !absl::IsDeadlineExceeded(*taken)) return *taken;
   return absl::UnavailableError("the rate limit cannot be checked now; try again");
-}
-
-absl::Status MailingWrite::CheckCampaign() const {
-  const std::optional<QueueId> id = QueueId::Parse(definition_.envelope().mailing());
-  if (!id) return absl::OkStatus();
-  const GroupId home = store_.GroupOf(*id);
-  HOLDFAST_RETURN_IF_ERROR(store_.CatchUp({home}, caller_.deadline));
-  const auto state = queue::ReadMailingState(GroupReader(*parts_.groups.Rows(home)), *id);
-  if (!state.ok() || state->phase() != command::MailingState::CANCELLED) return absl::OkStatus();
-  return absl::InvalidArgumentError("campaign: it was cancelled; use another name");
 }
 
 absl::Status MailingWrite::AdmitDraft() const {
@@ -426,13 +421,46 @@ absl::Status MailingWrite::Create(const admin::CreateMailingRequest& given,
   if (request.draft()) HOLDFAST_RETURN_IF_ERROR(AdmitDraft());
   template_ = compiled.Serialize();
   if (!response_.repeated()) Define(request, compiled, start);
-  HOLDFAST_RETURN_IF_ERROR(CheckCampaign());
+  HOLDFAST_RETURN_IF_ERROR(store_.CheckCampaign(definition_, caller_.deadline));
   definition_.set_digest(digest);
   std::vector<StoredRecipients> batches = SplitIntoBatches(std::move(recipients));
   const auto count = static_cast<uint32_t>(batches.size());
+  HOLDFAST_RETURN_IF_ERROR(Filter(compiled, 0, batches, request.skip_invalid()));
   HOLDFAST_RETURN_IF_ERROR(StoreAll(std::move(batches), digest));
   if (!request.draft()) HOLDFAST_RETURN_IF_ERROR(ProposeStart(count, times));
   return Describe();
+}
+
+absl::Status MailingWrite::Filter(const smtp::MessageTemplate& compiled, uint32_t first,
+                                  std::span<StoredRecipients> batches, bool skip_invalid) {
+  if (!parts_.filters->Apply()) return absl::OkStatus();
+  std::vector<command::MailingRecipient*> asked;
+  std::vector<uint32_t> rows;
+  auto row = valid_rows_.begin();
+  for (uint32_t i = 0; i < batches.size(); ++i) {
+    const bool is_stored = StoredBatch(first + i).ok();
+    for (command::MailingRecipient& one : batches[i]) {
+      if (!is_stored) asked.push_back(&one);
+      if (!is_stored) rows.push_back(*row);
+      ++row;
+    }
+  }
+  HOLDFAST_RETURN_IF_ERROR(CheckLimitNow(asked.size()));
+  const FilteredMailing mailing{definition_, compiled, owner_.stream.unsubscribe_url,
+                                caller_.deadline};
+  HOLDFAST_ASSIGN_OR_RETURN(const auto refusals, parts_.filters->Check(mailing, asked));
+  for (size_t i = 0; i < asked.size(); ++i) {
+    if (refusals[i].empty()) continue;
+    AddMailingProblem(rows[i], asked[i]->address(), refusals[i], &response_);
+    response_.set_valid(response_.valid() - 1);
+    asked[i]->clear_address();
+  }
+  // The batches keep their bounds, which an interrupted upload may have stored.
+  for (StoredRecipients& batch : batches) {
+    const size_t refused = std::erase_if(batch, [](auto& one) { return one.address().empty(); });
+    if (refused > 0 && (!skip_invalid || batch.empty())) return RefuseRecipients(&response_);
+  }
+  return absl::OkStatus();
 }
 
 absl::Status MailingWrite::StoreAll(std::vector<StoredRecipients> batches,
@@ -520,7 +548,7 @@ absl::Status MailingWrite::AddBatch(const admin::AddMailingBatchRequest& request
   HOLDFAST_RETURN_IF_ERROR(TakeRecipientControls(parts_, definition_.envelope().from_address(),
                                                  definition_.envelope().metadata(), rows));
   const RecipientRules rules = RulesFor(request.skip_invalid(), /*keep_duplicates=*/false);
-  HOLDFAST_ASSIGN_OR_RETURN(const StoredRecipients recipients,
+  HOLDFAST_ASSIGN_OR_RETURN(StoredRecipients recipients,
                             CheckMailingRecipients(compiled, rows, rules, &response_));
   if (!caller_.user) {
     HOLDFAST_RETURN_IF_ERROR(warnings.FindSuppressed(owner_.user, compiled.from_address(),
@@ -535,38 +563,11 @@ absl::Status MailingWrite::AddBatch(const admin::AddMailingBatchRequest& request
                       "MiB; use more batches",
                       bytes, kMailingBatchBytesMax >> 20);
   }
+  HOLDFAST_RETURN_IF_ERROR(
+      Filter(compiled, request.batch(), {&recipients, 1}, request.skip_invalid()));
   HOLDFAST_RETURN_IF_ERROR(Admit(recipients.size(), bytes + template_.size()));
   HOLDFAST_RETURN_IF_ERROR(StoreBatch(request.batch(), digest, recipients, true));
   return Describe();
-}
-
-absl::Status MailingWrite::CheckBatches(uint32_t batches) const {
-  // Any group may have a batch with a higher number, which the start would drop.
-  std::vector<GroupId> groups;
-  for (uint32_t i = 0; i < parts_.queue_groups; ++i) groups.push_back(store_.GroupOf(id_, i));
-  HOLDFAST_RETURN_IF_ERROR(store_.CatchUp(groups, caller_.deadline));
-  const MailingRows rows(parts_);
-  for (uint32_t number = 0; number < batches; ++number) {
-    const absl::Status read =
-        queue::ReadBatch(rows.Of(store_.GroupOf(id_, number)), id_, number).status();
-    if (absl::IsNotFound(read)) {
-      return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                        "batch {} is missing; batches are numbered from 0. Store it, then start "
-                        "the mailing",
-                        number);
-    }
-    HOLDFAST_RETURN_IF_ERROR(read);
-  }
-  for (const GroupId group : groups) {
-    HOLDFAST_ASSIGN_OR_RETURN(const std::vector<queue::NumberedBatch> beyond,
-                              queue::ListBatches(rows.Of(group), id_, batches, 1));
-    if (beyond.empty()) continue;
-    return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                      "batch {} is stored, but the request counts only {}; start the mailing with "
-                      "all its batches",
-                      beyond.front().number, batches);
-  }
-  return absl::OkStatus();
 }
 
 absl::Status MailingWrite::Start(const admin::StartMailingRequest& request) {
@@ -586,7 +587,7 @@ absl::Status MailingWrite::Start(const admin::StartMailingRequest& request) {
     if (request.has_not_after()) *wanted.mutable_not_after() = request.not_after();
     HOLDFAST_ASSIGN_OR_RETURN(times, ReadMailingTimes(wanted, parts_.clock.Now()));
     HOLDFAST_RETURN_IF_ERROR(CheckOwner(definition_.envelope()));
-    HOLDFAST_RETURN_IF_ERROR(CheckBatches(request.batches()));
+    HOLDFAST_RETURN_IF_ERROR(store_.CheckBatches(id_, request.batches(), caller_.deadline));
   }
   response_.set_repeated(!IsDraft(status));
   HOLDFAST_RETURN_IF_ERROR(ProposeStart(request.batches(), times));
@@ -662,6 +663,7 @@ Mailings::Mailings(const MailingParts& parts)
 Mailings::~Mailings() = default;
 
 void Mailings::Stop() {
+  parts_->filters->Stop();
   store_->Stop();
   warnings_->Stop();
 }

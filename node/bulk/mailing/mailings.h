@@ -9,7 +9,8 @@
 // Threads:  thread-safe. Calls block until the caller's deadline at most.
 // Lifetime: everything in Parts outlives it.
 // Errors:   kInvalidArgument    the request is wrong; invalid recipients are in the response
-//           kPermissionDenied   the owner may not use the sender or the stream, or is suspended
+//           kPermissionDenied   the owner may not use the sender or the stream, or is suspended;
+//                               or a milter or policy server refuses the mailing
 //           kNotFound           no such mailing, or it belongs to another user
 //           kAlreadyExists      the idempotency key was used for another request
 //           kFailedPrecondition the mailing's state, or a stored batch, does not allow it

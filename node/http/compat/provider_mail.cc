@@ -378,7 +378,6 @@ void ProviderMail::AddHeader(std::string_view name, std::string_view value) {
 
 absl::Status ProviderMail::UseTemplate(const StoredTemplate& from) {
   stored = Template{from.allow_raw_html()};
-  template_updated_us = from.updated_us();
   return FillDraft(from, draft);
 }
 

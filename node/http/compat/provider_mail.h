@@ -67,7 +67,6 @@ struct ProviderMail : ProviderOptions {
     bool allow_raw_html = false;
   };
   std::optional<Template> stored;
-  int64_t template_updated_us = 0;  // Also of a legacy template, whose content is not `stored`.
   smtp::TemplateEngine engine = smtp::TemplateEngine::kNone;
   std::string unsubscribe_tag;       // One that TranslateTags() has found.
   std::vector<JsonValue> variables;  // The members of an object. Strings may have placeholders.

@@ -1,13 +1,10 @@
 #include "node/http/compat/provider_routes.h"
 
-#include <absl/strings/escaping.h>
-
 #include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
 
-#include "base/clock.h"
 #include "node/bulk/mailing/mailings.h"
 #include "node/bulk/templates/provider_tags.h"
 #include "node/http/compat/mailgun_feedback.h"
@@ -24,10 +21,6 @@
 namespace holdfast::node {
 namespace {
 
-// These clients send no idempotency key, but retry after a timeout. Equal requests for so many
-// recipients within this time are taken for such a retry.
-constexpr size_t kRepeatRecipientsMin = 10;
-constexpr absl::Duration kRepeatWindow = absl::Minutes(15);
 constexpr uint64_t kMailgunListBodyBytesMax = 1 << 20;
 
 struct ProviderResult {
@@ -64,23 +57,8 @@ ApiResponse SendGridProblem(const ApiProblem& problem) {
   return ApiResponse::Json(ProviderStatus(problem), json.End().End().Take());
 }
 
-// The key of a mailing is the request's digest and the number of the period in which it first came.
-absl::StatusOr<std::string> RepeatKey(const ProviderParts& parts, const MailingCaller& caller,
-                                      std::string_view digest) {
-  const absl::Time now = parts.clock.Now();
-  const int64_t period = (now - absl::UnixEpoch()) / kRepeatWindow;
-  const std::string previous = format("{}-{}", digest, period - 1);
-  admin::GetMailingRequest question;
-  question.set_idempotency_key(previous);
-  admin::MailingResponse answer;
-  const absl::Status found = parts.mailings.Get(caller, question, &answer);
-  if (!found.ok() && !absl::IsNotFound(found)) return found;
-  const absl::Time created = absl::FromUnixSeconds(answer.mailing().created().seconds());
-  return found.ok() && now - created < kRepeatWindow ? previous : format("{}-{}", digest, period);
-}
-
 ProviderResult SendAsMailing(const ProviderParts& parts, const ApiRequest& request,
-                             ProviderMail mail, std::string_view digest) {
+                             ProviderMail mail) {
   const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
   if (mail.IsPersonalMailing()) {
     const StreamSettings* const stream =
@@ -102,11 +80,6 @@ ProviderResult SendAsMailing(const ProviderParts& parts, const ApiRequest& reque
   if (!create.ok()) return {ProblemOf(create.status())};
   const MailingCaller caller{request.user(), "", request.client.address.ToString(),
                              request.deadline};
-  if (!digest.empty()) {
-    const absl::StatusOr<std::string> key = RepeatKey(parts, caller, digest);
-    if (!key.ok()) return {ProblemOf(key.status())};
-    create->set_idempotency_key(*key);
-  }
   admin::MailingResponse response;
   const absl::Status status = parts.mailings.Create(caller, *create, &response);
   if (response.refused() && !response.problems().empty()) {
@@ -119,27 +92,20 @@ ProviderResult SendAsMailing(const ProviderParts& parts, const ApiRequest& reque
   return {std::nullopt, id, format("<{}@{}>", id, from->path.domain_key)};
 }
 
-// `fields` returns what makes two requests equal.
+// These APIs have no idempotency key, so each request is new mail, even if it equals another.
 ProviderResult SendProviderMail(const ProviderParts& parts, const ApiRequest& request,
-                                ProviderMail mail, const std::function<std::string()>& fields) {
-  std::string digest;
-  if (mail.RecipientCount() >= kRepeatRecipientsMin && !mail.test_mode) {
-    // After its template was replaced, an equal request sends other mail.
-    const int64_t updated_us = mail.template_updated_us;
-    const std::string all = fields() + (updated_us != 0 ? format("{}", updated_us) : "");
-    digest = absl::BytesToHexString(parts.idempotency.Claim(request.user_id_scope, "", all).digest);
-  }
+                                ProviderMail mail) {
   if (!parts.level.Has(Feature::kProviderEngines)) mail.engine = smtp::TemplateEngine::kNone;
-  if (mail.is_mailing) return SendAsMailing(parts, request, std::move(mail), digest);
+  if (mail.is_mailing) return SendAsMailing(parts, request, std::move(mail));
   absl::StatusOr<ApiMessage> message = MessageOf(std::move(mail));
   if (!message.ok()) return {ProblemOf(message.status())};
-  if (!digest.empty()) {
-    message->idempotency = parts.idempotency.Claim(request.user_id_scope, digest, digest);
-    message->idempotency->keep_for = kRepeatWindow;
-  }
   const bool dry_run = message->dry_run;
   const std::string sender = message->sender;
   SubmitResult result = parts.submitter.Submit(request.client, *std::move(message));
+  if (result.problem && result.problem->code == "outcome_unknown") {
+    result.problem->detail =
+        "The cluster did not confirm the message in time, and it may or may not be queued.";
+  }
   if (result.problem || !dry_run) {
     return {std::move(result.problem), std::move(result.queue_id), std::move(result.message_id)};
   }
@@ -153,20 +119,7 @@ ApiResponse PostMailgunMessage(const ProviderParts& parts, const ApiRequest& req
   absl::StatusOr<ProviderMail> mail =
       ReadMailgunForm(form, mime, parts.templates.LookupFor(request.user()));
   if (!mail.ok()) return ProblemOf(mail.status());
-  // Not the body itself, whose boundary differs in each try. With the Go client, the order of
-  // header fields and variables differs too.
-  const auto fields = [&form] {
-    std::stable_sort(form.begin(), form.end(),
-                     [](const ApiField& a, const ApiField& b) { return a.name < b.name; });
-    std::string all;
-    for (const ApiField& one : form) {
-      all += format("{}:{}{}:{}{}:", one.name.size(), one.name, one.filename.size(), one.filename,
-                    one.value.size());
-      all += one.value;
-    }
-    return all;
-  };
-  ProviderResult result = SendProviderMail(parts, request, *std::move(mail), fields);
+  ProviderResult result = SendProviderMail(parts, request, *std::move(mail));
   if (result.problem) return *std::move(result.problem);
   JsonWriter json;
   json.BeginObject().Key("id").Text(result.message_id).Key("message").Text("Queued. Thank you.");
@@ -182,8 +135,7 @@ ApiResponse PostSendGridMail(const ProviderParts& parts, const ApiRequest& reque
     if (auto problem = ReadSendGridMail(document, &mail, lookup)) return *std::move(problem);
   }
   ApiResponse response(mail.test_mode ? 200 : 202, "", "");
-  ProviderResult result =
-      SendProviderMail(parts, request, std::move(mail), [&request] { return request.body; });
+  ProviderResult result = SendProviderMail(parts, request, std::move(mail));
   if (result.problem) return *std::move(result.problem);
   response.headers.emplace_back("X-Message-Id", result.id);
   return response;

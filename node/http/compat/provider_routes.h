@@ -24,7 +24,6 @@ namespace holdfast::node {
 
 class ApiRouter;
 class History;
-class IdempotencyKeys;
 class Mailings;
 class MessageSubmitter;
 class PolicyHolder;
@@ -33,7 +32,6 @@ class TemplateStore;
 
 struct ProviderParts : NodeEnv {
   MessageSubmitter& submitter;
-  const IdempotencyKeys& idempotency;
   Mailings& mailings;
   Suppressions& suppressions;
   TemplateStore& templates;

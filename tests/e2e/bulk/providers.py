@@ -91,7 +91,7 @@ def expect_sample(world, name):
 
 
 def ghost(world):
-    """The calls of Ghost's newsletters: a batch and its retry, the search for events, the removal of a bounce."""
+    """The calls of Ghost's newsletters: a batch, the search for events, the removal of a bounce."""
     people = [*(f"member{number}@people.test" for number in range(11)), "reject-member@people.test"]
     links = {address: f"https://blog.example/leave/?uuid={number}&key=a,b" for number, address in enumerate(people)}
     sender = f'"The Blog" <{SENDER}>'
@@ -104,8 +104,8 @@ def ghost(world):
         "h:List-Unsubscribe": "<%recipient.list_unsubscribe%>, <%tag_unsubscribe_email%>",
         "v:email-id": "65f0", "o:tag": ["bulk-email", "ghost-email"], "o:tracking-opens": True}]
     begin = time.time() - 1
-    first, again = mailgun(world, send, send)
-    expect_equal((first["status"], first.get("message"), again), (200, "Queued. Thank you.", first), f"{first}")
+    first, = mailgun(world, send)
+    expect_equal((first["status"], first.get("message")), (200, "Queued. Thank you."), f"{first}")
     message = received(world, people[3])
     expect_equal([str(message[name]) for name in ("To", "Subject")], [people[3], "50% off, 100%"], "the header")
     expect_equal(message.get_all("List-Unsubscribe"), [f"<{links[people[3]]}>"], "List-Unsubscribe")
@@ -138,14 +138,14 @@ def mailgun_options(world):
         {**plain, "to": ten}, {"to": ten, **plain}, {**plain, "to": "twice@people.test"},
         {**plain, "to": "twice@people.test"}, {"to": "mime@people.test", "message": mime})))
     expect_equal([answer["status"] for answer in answers], [200] * 9, f"{answers}")
-    expect_equal(answers[5], answers[4], "the answer to a repeat")
-    expect_equal(received(world, ten[0])["Message-ID"], answers[4]["id"], "the id")
+    expect_equal(sorted(email.message_from_bytes(one.content)["Message-ID"] for one in world.wait_for(ten[0], 2)),
+                 sorted(answer["id"] for answer in answers[4:6]), "the ids of two equal requests")
     world.wait_for("twice@people.test", 2)
     expect_equal(received(world, "mime@people.test").get_content(), "%recipient%\r\n", "the MIME message")
     scheduled = world.request("GET", f"/v1/mailings/{answers[3]['id'][1:].split('@')[0]}")
     expect(b'"scheduled"' in scheduled.body, f"the mailing waits: {scheduled.body}")
     expect_equal([len(world.arrived(address)) for address in (ten[0], "test@people.test", "later@people.test")],
-                 [1, 0, 0], "messages after a repeat, in test mode, and before their time")
+                 [2, 0, 0], "messages after a repeat, in test mode, and before their time")
 
 
 def mailgun_refusals(world):
