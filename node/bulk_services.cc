@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "node/admin/explain/mailing_estimator.h"
 #include "node/admin/services/api_key_service.h"
+#include "node/admin/services/earlier_suppressions.h"
 #include "node/admin/services/mailing_service.h"
 #include "node/admin/services/pool_service.h"
 #include "node/admin/services/suppression_service.h"
@@ -69,6 +70,7 @@ void BulkServices::Start() {
   suppression_ = std::make_unique<SuppressionFrontend>(
       SuppressionFrontend::Parts{env, node_.relay->tables(), *node_.records, node_.secret_keys,
                                  [this] { return state_.health.MayStamp(); }, may_grow});
+  AddSuppressionWidening(*suppression_, node_.relay->control());
   templates_ =
       std::make_unique<TemplateStore>(TemplateStore::Parts{env, node_.relay->tables(), may_grow});
   MakeApiService();

@@ -41,6 +41,7 @@ void AddPendingSuppression(const command::Feedback& feedback, Tables& tables) {
   pending.set_stream(feedback.stream());
   pending.set_mailing(feedback.mailing());
   pending.set_stamped_us(feedback.stamped_us());
+  pending.set_from_domain(feedback.from_domain());
   if (is_bounce) pending.set_note(feedback.text());
   AddPendingSuppression(pending, tables);
 }

@@ -18,8 +18,10 @@
 #include "node/backup_mx/hosted/directory_lists.h"
 #include "node/common/error_detail.h"
 #include "node/config/milter_settings.h"
+#include "node/inbound/streams/streams.h"
 #include "node/outbound/delivery/mail_trust.h"
 #include "node/outbound/outcomes/outcome_rules.h"
+#include "node/outbound/suppression/suppression_scope.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/env/node_health.h"
 #include "node/replication/peers/member_ports.h"
@@ -135,6 +137,28 @@ void AddPolicyServerLines(const PolicySnapshot& policy, const admin::ExplainRequ
                    server.address(), whose),
             "", response);
   }
+}
+
+// Says whether the suppression table stops a plain message of the user or trusted client.
+void AddSuppressionLine(const ExplainServiceParts& parts, const admin::ExplainRequest& request,
+                        const ExplainQuestion& question, admin::ExplainResponse* response) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
+  CheckedMail mail{UserName(request.user())};
+  const bool is_incoming =
+      mail.owner.empty() && !request.client().empty() && !policy->IsTrusted(request.client());
+  if (question.recipient.empty() || question.sender == "" || is_incoming) return;
+  const auto* stream = ChooseStream(policy->settings(), {.user = mail.owner}).value_or(nullptr);
+  if (stream != nullptr) {
+    mail.stream = stream->name;
+    mail.bulk = stream->bulk;
+  }
+  const std::shared_ptr<const RecordSnapshot> records = parts.records.Current();
+  const auto row =
+      FindSuppression(parts.tables.reader(), question.recipient, mail,
+                      {*policy, *records, parts.level.Has(Feature::kOptOuts)}, parts.clock.Now());
+  if (!row.ok() || !*row) return;
+  AddLine("suppressed", format("the recipient is suppressed: {}", ToString((*row)->reason)),
+          format("`holdfast suppression show {}` shows the row", question.recipient), response);
 }
 
 // Says where the password and the senders of an imported or directory user come from.
@@ -351,6 +375,7 @@ absl::Status ExplainService::Recipient(const AdminCall& call, const admin::Expla
   question.on_any_node = true;
   WaitText wait;
   HOLDFAST_RETURN_IF_ERROR(parts_.explainer.Explain(question, call.deadline, response, &wait));
+  AddSuppressionLine(parts_, request, question, response);
   HOLDFAST_RETURN_IF_ERROR(AddQueueLines(call, question, response));
   const bool suppressed =
       std::any_of(response->lines().begin(), response->lines().end(),

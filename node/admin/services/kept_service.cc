@@ -20,7 +20,7 @@
 #include "node/backup_mx/kept/redelivery.h"
 #include "node/backup_mx/outage/outage_status.h"
 #include "node/common/error_detail.h"
-#include "node/outbound/suppression/suppression_table.h"
+#include "node/outbound/suppression/suppression_scope.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/groups/propose_and_wait.h"
 #include "node/replication/groups/queue_readers.h"
@@ -259,11 +259,12 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
     using enum RedeliveryPlan::Suppressed;
     const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
     if (policy->Suppressed(address) != nullptr) return kByPolicy;
-    if (envelope.stream().empty()) return kNo;
-    const auto row = FindSuppression(
-        parts_.relay.tables().reader(), AddressHash(address),
-        {envelope.auth_user(), envelope.stream(), "", envelope.bulk()}, parts_.clock.Now(),
-        {parts_.level.Has(Feature::kOptOuts), envelope.ignores_opt_outs(), &policy->settings()});
+    const std::optional<CheckedMail> mail = CheckedMailOf(envelope);
+    if (!mail) return kNo;
+    const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+    const auto row = FindSuppression(parts_.relay.tables().reader(), address, *mail,
+                                     {*policy, *records, parts_.level.Has(Feature::kOptOuts)},
+                                     parts_.clock.Now());
     return row.value_or(std::nullopt) ? kByTable : kNo;
   }
 

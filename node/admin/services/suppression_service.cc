@@ -14,7 +14,9 @@
 #include "node/config/stream_settings.h"
 #include "node/outbound/suppression/link_revocation.h"
 #include "node/outbound/suppression/suppression_frontend.h"
+#include "node/outbound/suppression/suppression_scope.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/control/sender_forms.h"
 #include "node/replication/records/record_store.h"
 #include "node/replication/tables/table_store.h"
 #include "node/security/auth/users.h"
@@ -53,7 +55,12 @@ absl::StatusOr<std::string> ReadSuppressionOwner(const std::string& owner) {
   return InvalidInput("owner", "invalid user name `{}`", owner.substr(0, 100));
 }
 
-absl::StatusOr<Suppression> ReadSuppressionEntry(const admin::SuppressionEntry& entry) {
+absl::StatusOr<Suppression> ReadSuppressionEntry(const admin::SuppressionEntry& entry,
+                                                 bool is_imported) {
+  // As manual rows, a list of opt-outs would stop password resets.
+  if (is_imported && entry.reason().empty()) {
+    return InvalidInput("reason", "an imported row needs a cause, such as unsubscribe or manual");
+  }
   Suppression row;
   if (!entry.address().empty() || entry.hash().empty()) {
     HOLDFAST_ASSIGN_OR_RETURN(
@@ -74,6 +81,7 @@ absl::StatusOr<Suppression> ReadSuppressionEntry(const admin::SuppressionEntry& 
   row.stream = entry.stream();
   row.only_stream =
       row.is_opt_out() && !row.stream.empty() && (entry.only_stream() || !entry.has_since());
+  row.outside_streams = entry.outside_streams();
   row.note = entry.note();
   row.forgotten = entry.forgotten();
   HOLDFAST_RETURN_IF_ERROR(CheckSuppression(row));
@@ -92,6 +100,7 @@ void ShowSuppression(const Suppression& row, admin::SuppressionEntry* entry) {
   if (row.removed) SetTimestamp(*row.removed, entry->mutable_removed());
   entry->set_forgotten(row.forgotten);
   entry->set_only_stream(row.only_stream);
+  entry->set_outside_streams(row.outside_streams);
   entry->set_mailing(row.mailing);
 }
 
@@ -194,7 +203,7 @@ class SuppressionService final : public AdminMethods<admin::SuppressionTable> {
                           {.whole_domain = true});
     if (!address.ok()) return;
     const std::shared_ptr<const PolicySnapshot> policy = frontend_.parts().policy.Current();
-    for (const std::string& key : {address->Key(), format("@{}", address->path.domain_key)}) {
+    for (const std::string& key : FormsWithExtension(policy.get(), address->Key())) {
       const auto found = policy->settings().suppressions.find(key);
       if (found == policy->settings().suppressions.end()) continue;
       response->mutable_policy_entry()->set_address(key);
@@ -227,7 +236,8 @@ class SuppressionService final : public AdminMethods<admin::SuppressionTable> {
     const std::shared_ptr<const RecordSnapshot> records = frontend_.parts().records.Current();
     std::vector<Suppression> rows;
     for (int i = 0; i < request.entries_size(); ++i) {
-      absl::StatusOr<Suppression> row = ReadSuppressionEntry(request.entries(i));
+      absl::StatusOr<Suppression> row =
+          ReadSuppressionEntry(request.entries(i), !request.source().empty());
       if (row.ok()) {
         HOLDFAST_RETURN_IF_ERROR(CheckScope(*row, policy->settings(), *records));
         rows.push_back(*std::move(row));
@@ -318,6 +328,22 @@ class SuppressionService final : public AdminMethods<admin::SuppressionTable> {
                               table_.List(filter, request.page_token(), kSuppressionPageRows));
     for (const Suppression& row : page.rows) ShowSuppression(row, response->add_entries());
     response->set_next_page_token(page.next.value_or(""));
+    if (page.next || !request.with_base_address()) return absl::OkStatus();
+    return AddRowsOfBase(request.selection().address(), filter, response);
+  }
+
+  absl::Status AddRowsOfBase(const std::string& address, const SuppressionFilter& filter,
+                             admin::SuppressionListResponse* response) const {
+    const absl::StatusOr<smtp::WrittenAddress> read = smtp::ReadAddress(address);
+    if (!read.ok()) return absl::OkStatus();
+    const SuppressionFrontend::Parts& parts = frontend_.parts();
+    const absl::Time now = parts.clock.Now();
+    HOLDFAST_ASSIGN_OR_RETURN(
+        const std::vector<Suppression> rows,
+        SuppressionsOfBase(parts.tables.reader(), *parts.policy.Current(), read->Key(), now));
+    for (const Suppression& row : rows) {
+      if (Matches(row, filter, now)) ShowSuppression(row, response->add_entries());
+    }
     return absl::OkStatus();
   }
 

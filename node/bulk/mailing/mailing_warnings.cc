@@ -4,20 +4,17 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 
 #include "base/awaited.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/common/error_detail.h"
 #include "node/config/config_values.h"
-#include "node/config/mail_rules.h"
 #include "node/config/pool_settings.h"
 #include "node/inbound/streams/provider_options.h"
 #include "node/outbound/pools/source_usage.h"
-#include "node/outbound/suppression/suppression_table.h"
+#include "node/outbound/suppression/suppression_scope.h"
 #include "node/replication/peers/member_ports.h"
-#include "node/security/auth/users.h"
 #include "node/security/dkim/dkim_records.h"
 #include "node/security/domains/domain_watch.h"
 
@@ -30,54 +27,6 @@ constexpr absl::Duration kDomainCheckWaitMax = absl::Seconds(5);
 absl::Status DomainWarning(const std::string& text, const std::string& domain) {
   return WithRemedy(absl::FailedPreconditionError(MendUtf8(text)), {"domain check", {domain}});
 }
-
-// Counts, by their owner, the opt-outs that a mailing would observe if it had another user.
-class IgnoredOptOutCount {
- public:
-  IgnoredOptOutCount(const MailingParts& parts, const std::string& user, const std::string& from,
-                     const StreamSettings& stream, const SuppressionRules& rules)
-      : parts_(parts), user_(user), from_(MailboxPath(from)), stream_(stream), rules_(rules) {}
-
-  // `rows`: those of a recipient who gets the mailing.
-  void Add(const std::vector<Suppression>& rows) {
-    std::set<std::string> owners;
-    for (const Suppression& row : rows) {
-      if (row.is_opt_out() && Stops(row, {row.owner, stream_.name, "", stream_.bulk}, rules_) &&
-          (user_.empty() || row.owner.empty() || MaySend(row.owner))) {
-        owners.insert(row.owner);
-      }
-    }
-    for (const std::string& owner : owners) ++recipients_[owner];
-  }
-
-  void WriteTo(admin::MailingSuppressions& found) const {
-    for (const auto& [owner, count] : recipients_) {
-      admin::IgnoredOptOuts& added = *found.add_ignored_opt_outs();
-      added.set_user(owner);
-      added.set_recipients(count);
-    }
-  }
-
- private:
-  bool MaySend(const std::string& owner) {
-    const auto [known, is_new] = may_send_.emplace(owner, false);
-    if (!is_new) return known->second;
-    const std::optional<record::User> record = FindUser(*parts_.records.Current(), owner);
-    if (!record) return false;
-    SenderIdentity identity = IdentityOf(owner, *record);
-    identity.refusal.reset();  // The opt-outs of a paused user count too.
-    identity.recipient_delimiter = rules_.policy->recipient_delimiter;
-    return known->second = !identity.CheckReversePath(from_);
-  }
-
-  const MailingParts& parts_;
-  const std::string& user_;
-  const smtp::Path from_;
-  const StreamSettings& stream_;
-  const SuppressionRules& rules_;
-  std::map<std::string, bool> may_send_;
-  std::map<std::string, uint32_t> recipients_;
-};
 
 }  // namespace
 
@@ -224,42 +173,26 @@ absl::Status MailingWarnings::FindSuppressed(const std::string& user, const std:
                                              const StreamSettings& stream,
                                              const StoredRecipients& recipients,
                                              admin::MailingResponse* response) const {
-  const bool is_single = recipients.size() == 1;
+  if (recipients.size() != 1) return absl::OkStatus();
+  const std::string& address = recipients.begin()->address();
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  const SuppressionRules rules{.wide_opt_outs = parts_.level.Has(Feature::kOptOuts),
-                               .policy = &policy->settings()};
-  const auto stops = [&](const Suppression& row) {
-    return Stops(row, {user, stream.name, "", stream.bulk}, rules);
-  };
-  const auto is_users = [&stream](const Suppression& row) {
-    return !row.owner.empty() && row.owner != kEverybody && (stream.bulk || !row.is_opt_out());
-  };
-  admin::MailingSuppressions found;
-  IgnoredOptOutCount ignored(parts_, user, from, stream, rules);
-  for (const command::MailingRecipient& one : recipients) {
-    HOLDFAST_ASSIGN_OR_RETURN(
-        const auto rows,
-        SuppressionsOf(parts_.tables, AddressHash(one.address()), parts_.clock.Now()));
-    const auto own = std::find_if(rows.begin(), rows.end(), stops);
-    const auto other = std::find_if(rows.begin(), rows.end(), is_users);
-    if (own == rows.end()) ignored.Add(rows);
-    if (own == rows.end() && other != rows.end() && user.empty()) {
-      found.set_for_users(found.for_users() + 1);
-      found.set_user(other->owner);
-    }
-    if (is_single && own != rows.end()) {
-      const absl::Status why =
-          WithRemedy(MakeStatus(absl::StatusCode::kFailedPrecondition, "{} is suppressed ({})",
-                                one.address(), ToString(own->reason)),
-                     {"suppression show", {one.address()}});
-      found.set_reason(std::string(Message(why)));
-      *found.mutable_detail() = DetailOf(why);
-    } else if (is_single && policy->Suppressed(one.address()) != nullptr) {
-      found.set_reason(format("{} is in the policy's suppressions", one.address()));
-    }
+  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+  HOLDFAST_ASSIGN_OR_RETURN(
+      const std::optional<Suppression> row,
+      FindSuppression(parts_.tables, address, {user, stream.name, stream.bulk, from},
+                      {*policy, *records, parts_.level.Has(Feature::kOptOuts)},
+                      parts_.clock.Now()));
+  if (row) {
+    const absl::Status why =
+        WithRemedy(MakeStatus(absl::StatusCode::kFailedPrecondition, "{} is suppressed ({})",
+                              address, ToString(row->reason)),
+                   {"suppression show", {address}});
+    response->mutable_suppressions()->set_reason(std::string(Message(why)));
+    *response->mutable_suppressions()->mutable_detail() = DetailOf(why);
+  } else if (policy->Suppressed(address) != nullptr) {
+    response->mutable_suppressions()->set_reason(
+        format("{} is in the policy's suppressions", address));
   }
-  ignored.WriteTo(found);
-  if (found.ByteSizeLong() > 0) *response->mutable_suppressions() = std::move(found);
   return absl::OkStatus();
 }
 

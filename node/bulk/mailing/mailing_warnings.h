@@ -37,7 +37,8 @@ class MailingWarnings {
   std::string OfWarmUp(const StreamSettings& stream, const StoredRecipients& recipients,
                        uint64_t expected, const MailingTimes& times) const;
 
-  // Sets the response's `suppressions`, from this node's replica of the table. `from`: the address.
+  // Sets the response's `suppressions` if there is one recipient, and this node's replica of the
+  // table or the policy stops it. `from`: the address.
   absl::Status FindSuppressed(const std::string& user, const std::string& from,
                               const StreamSettings& stream, const StoredRecipients& recipients,
                               admin::MailingResponse* response) const;

@@ -314,6 +314,8 @@ void MailingWrite::Define(const admin::CreateMailingRequest& request,
   envelope.set_content_bytes(compiled.estimated_bytes());
   envelope.set_stream(owner_.stream.name);
   envelope.set_bulk(owner_.stream.bulk);
+  envelope.set_ignores_opt_outs(caller_.is_personal && !owner_.stream.bulk &&
+                                parts_.level.Has(Feature::kOptOuts));
   *envelope.mutable_tags() = request.tags();
   envelope.set_metadata(request.metadata());
   if (owner_.stream.allow_tracking) {
@@ -356,14 +358,6 @@ absl::Status MailingWrite::Warn(const admin::CreateMailingRequest& request,
         MailingWarnings::OfTracking(request, owner_.stream),
         warnings.OfWarmUp(owner_.stream, recipients, request.expected_recipients(), times)}) {
     if (!text.empty()) AddWarning(absl::FailedPreconditionError(text), &response_);
-  }
-  if (owner_.user.empty() && !owner_.stream.users.empty()) {
-    const std::string& user = *owner_.stream.users.begin();
-    const absl::Status unowned = InvalidInput(
-        "user",
-        "the mailing has no user, so it also goes to those who unsubscribed from the mail of {}",
-        user);
-    AddWarning(WithCliHint(unowned, "; use --user " + user), &response_);
   }
   if (caller_.user) response_.clear_warning_details();
   return absl::OkStatus();

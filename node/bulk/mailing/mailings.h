@@ -45,6 +45,9 @@ struct MailingCaller {
   // For Create(), if the content came from a stored template: 16 bytes that identify the request
   // itself. A repeat then gets the first answer, even if the template has changed.
   std::string request_digest = {};
+  // For Create(): see ProviderMail::IsPersonalMailing(). In a transactional stream, opt-outs from
+  // bulk mail do not stop it.
+  bool is_personal = false;
 };
 
 struct MailingParts;  // In mailing_parts.h.

@@ -13,6 +13,7 @@
 #include "node/inbound/streams/streams.h"
 #include "node/inbound/submit/submit_path.h"
 #include "node/outbound/suppression/suppression_frontend.h"
+#include "node/outbound/suppression/suppression_scope.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/tables/table_store.h"
 #include "proto/command.pb.h"
@@ -68,7 +69,10 @@ class MessageLinker {
 
   absl::StatusOr<smtp::Draft> DraftWithLink(const UnsubscribeLinkUse& link) {
     const absl::StatusOr<std::string> url = UnsubscribeUrl();
-    if (url.ok()) return link.draft_with(*url);
+    if (url.ok()) {
+      HOLDFAST_RETURN_IF_ERROR(ObeyOptOuts());
+      return link.draft_with(*url);
+    }
     // The request may have a value of its own for the tag.
     absl::StatusOr<smtp::Draft> without = link.draft_with("");
     if (!absl::IsFailedPrecondition(url.status())) {
@@ -117,23 +121,36 @@ class MessageLinker {
                     message_.recipients.front());
   }
 
-  // Null: none has an unsubscribe URL.
-  const StreamSettings* StreamOfLink() const {
-    const PolicySettings& settings = policy_->settings();
-    for (const std::string_view name :
-         {std::string_view(origin_->stream), std::string_view(), kBulkStream}) {
-      const StreamSettings* const stream =
-          ChooseStream(settings, {.stream = name, .user = client_.auth_user, .is_mailing = true})
-              .value_or(nullptr);
-      if (stream != nullptr && !stream->unsubscribe_url.empty()) return stream;
+  absl::Status ObeyOptOuts() {
+    message_.has_unsubscribe_link = true;
+    if (env_.level.Has(Feature::kLinkedMessages) || origin_->bulk || message_.ignores_opt_outs) {
+      return absl::OkStatus();
     }
-    return nullptr;
+    // The envelope cannot record the link, so a message for somebody who has opted out goes into
+    // the bulk stream, where its attempt ends it.
+    const std::shared_ptr<const RecordSnapshot> records = env_.records.Current();
+    HOLDFAST_ASSIGN_OR_RETURN(
+        const std::optional<Suppression> row,
+        FindSuppression(
+            suppression_.parts().tables.reader(), message_.recipients.front(),
+            {.owner = origin_->owner, .stream = origin_->stream, .has_unsubscribe_link = true},
+            {*policy_, *records, env_.level.Has(Feature::kOptOuts)}, env_.clock.Now()));
+    if (!row || !row->is_opt_out() || row->stream == origin_->stream) return absl::OkStatus();
+    const StreamSettings* bulk =
+        row->only_stream ? FindStream(policy_->settings(), row->stream) : nullptr;
+    if (bulk == nullptr) {
+      bulk = ChooseStream(policy_->settings(), {.user = origin_->owner, .is_mailing = true})
+                 .value_or(nullptr);
+    }
+    if (bulk != nullptr) message_.stream = bulk->name;
+    return absl::OkStatus();
   }
 
   // kFailedPrecondition: this message cannot have one.
   absl::StatusOr<std::string> UnsubscribeUrl() {
     HOLDFAST_RETURN_IF_ERROR(origin_.status());
-    const StreamSettings* const stream = StreamOfLink();
+    const StreamSettings* const stream =
+        StreamOfLink(policy_->settings(), client_.auth_user, origin_->stream);
     if (stream == nullptr) {
       return absl::FailedPreconditionError(
           "there is no unsubscribe URL; set unsubscribe_url in the policy of the user's bulk "

@@ -6,7 +6,7 @@
 // is tracked only if no rule makes an archive copy or a redirect for that recipient.
 //
 // The unsubscribe link is that of the message's stream. If that has no unsubscribe_url, it is the
-// link of the user's bulk mail, and does not stop the stream of the message.
+// link of the user's bulk mail. Opt-outs stop a message with a link, whatever its stream.
 //
 // Threads: thread-safe. It may block while a token key or the token's origin is stored.
 // Errors:  kInvalidArgument names the tag that needs a link, and why there is none. kUnavailable:

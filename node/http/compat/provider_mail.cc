@@ -424,7 +424,7 @@ size_t ProviderMail::RecipientCount() const {
 }
 
 bool ProviderMail::IsPersonalMailing() const {
-  if (!is_mailing || RecipientCount() != 1 || !stream.empty() || !campaign.empty()) return false;
+  if (!is_mailing || RecipientCount() != 1 || !campaign.empty()) return false;
   for (const smtp::DraftField& field : draft.headers) {
     if (smtp::ToLowerAscii(field.name).starts_with("list-unsubscribe")) return false;
   }

@@ -43,7 +43,7 @@ struct ProviderMail : ProviderOptions {
   // Translates the providers' tags of a stored template, once the personalizations are read.
   absl::Status TranslateTags();
   size_t RecipientCount() const;
-  // It is a mailing only because it has variables: it has one recipient, and no campaign, stream,
+  // It is a mailing only because it has variables: it has one recipient, and no campaign,
   // List-Unsubscribe field or unsubscribe link.
   bool IsPersonalMailing() const;
   // Moves the footers into the draft, and translates the unsubscribe tags of the request's own

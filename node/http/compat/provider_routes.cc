@@ -60,7 +60,7 @@ ApiResponse SendGridProblem(const ApiProblem& problem) {
 ProviderResult SendAsMailing(const ProviderParts& parts, const ApiRequest& request,
                              ProviderMail mail) {
   const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
-  if (mail.IsPersonalMailing()) {
+  if (mail.stream.empty() && mail.IsPersonalMailing()) {
     const StreamSettings* const stream =
         ChooseStream(policy->settings(), {.user = request.user()}).value_or(nullptr);
     if (stream != nullptr && !stream->bulk) mail.stream = stream->name;
@@ -74,12 +74,13 @@ ProviderResult SendAsMailing(const ProviderParts& parts, const ApiRequest& reque
     NoteIgnoredOption(option, "the stream has no unsubscribe_url", mail.ignored_options);
   }
   const std::string tag = mail.unsubscribe_tag;
+  const bool is_personal = mail.IsPersonalMailing();  // It may have got a link just now.
   const auto from = smtp::ReadAddress(mail.draft.from.address);
   if (!from.ok()) return {ProblemOf(Annotate(from.status(), "from"))};
   absl::StatusOr<admin::CreateMailingRequest> create = MailingOf(std::move(mail));
   if (!create.ok()) return {ProblemOf(create.status())};
-  const MailingCaller caller{request.user(), "", request.client.address.ToString(),
-                             request.deadline};
+  MailingCaller caller{request.user(), "", request.client.address.ToString(), request.deadline};
+  caller.is_personal = is_personal;
   admin::MailingResponse response;
   const absl::Status status = parts.mailings.Create(caller, *create, &response);
   if (response.refused() && !response.problems().empty()) {

@@ -54,6 +54,7 @@ absl::StatusOr<StreamFields> TakeStreamFields(std::string_view content) {
     } else if (IsFieldNamed(*field, kCampaignField)) {
       HOLDFAST_RETURN_IF_ERROR(ReadStreamField(*field, kCampaignField, &fields.campaign));
     } else {
+      fields.has_list_unsubscribe |= IsFieldNamed(*field, "List-Unsubscribe");
       continue;
     }
     if (!fields.content) fields.content.emplace().reserve(content.size());

@@ -18,6 +18,7 @@ struct StreamFields {
   // Unfolded, and without surrounding blanks. Empty: the field is absent.
   std::string stream;
   std::string campaign;
+  bool has_list_unsubscribe = false;  // That field stays in the content.
   // The content without the two fields; nullopt if it has neither.
   std::optional<std::string> content;
 };

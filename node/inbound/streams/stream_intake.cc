@@ -106,8 +106,11 @@ absl::Status StreamIntake::Choose(const smtp::Envelope& envelope, const Parts& p
     campaign_id_ = CampaignId(
         parts.records == nullptr ? user : UserIdScope(*parts.records->Current(), user), campaign_);
   }
-  ignores_opt_outs_ = (envelope.ignores_opt_outs || options_.ignores_opt_outs) &&
-                      stream != nullptr && campaign_.empty();
+  const bool bypasses =
+      (envelope.ignores_opt_outs || options_.ignores_opt_outs) && campaign_.empty();
+  ignores_opt_outs_ = bypasses && stream != nullptr;
+  has_unsubscribe_link_ = (envelope.has_unsubscribe_link || fields.has_list_unsubscribe) &&
+                          !bypasses && parts.level >= LevelOf(Feature::kLinkedMessages);
   if (ignores_opt_outs_ && parts.level < LevelOf(Feature::kApiStream)) {
     return absl::InvalidArgumentError("bypass_list_management needs feature level 4");
   }
@@ -139,6 +142,7 @@ void StreamIntake::Complete(command::Enqueue* enqueue) const {
     // Events repeat the campaign only of a message that has another label: see queue::LabelsOf().
     if (stream_.empty() && envelope.metadata().empty()) envelope.set_metadata("{}");
   }
+  envelope.set_has_unsubscribe_link(has_unsubscribe_link_ && !bulk_);
   if (stream_.empty()) return;
   envelope.set_stream(stream_);
   envelope.set_bulk(bulk_);

@@ -59,6 +59,7 @@ class StreamIntake {
   std::string stream_;
   bool bulk_ = false;
   bool ignores_opt_outs_ = false;
+  bool has_unsubscribe_link_ = false;
   std::string campaign_;
   std::string campaign_id_;  // Empty: the campaign is only a label.
   std::vector<std::string> ignored_options_;

@@ -97,6 +97,7 @@ void FeedbackRecorder::RecordHere(command::Feedback feedback, const Done& done) 
   if (!feedback.address_hash().empty()) parts_.describe(feedback);
   feedback.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   if (!parts_.level.Has(Feature::kDoubtfulRefusals)) feedback.clear_doubtful();
+  if (!parts_.level.Has(Feature::kLinkedMessages)) feedback.clear_from_domain();
   std::optional<command::Command> campaign = CampaignForHomeGroup(feedback, parts_);
   command::Command command;
   *command.mutable_feedback() = feedback;

@@ -47,12 +47,24 @@ class PendingForwarder : public std::enable_shared_from_this<PendingForwarder> {
     return state.ok() ? state->campaign() : "";
   }
 
+  // Empty if this group does not have the mailing, or if it is a campaign, which has no From field.
+  std::string FromDomainOf(const std::string& mailing) const {
+    const std::optional<queue::QueueId> id = queue::QueueId::Parse(mailing);
+    if (!id) return "";
+    const auto row = queue::ReadMailing(GroupReader(*env_.groups.Rows(id_)), *id);
+    if (!row.ok() || row->definition().template_chunks() == 0) return "";
+    return CanonicalDomainOf(row->definition().envelope().from_address());
+  }
+
   void Write(const DutyPass& pass) {
     SuppressionPlan plan(tables_.reader(), env_.clock.Now(), env_.level.agreed());
     int planned = 0;
-    for (const command::PendingSuppression& one : pending_) {
+    for (command::PendingSuppression& one : pending_) {
       if (plan.is_full()) break;
       ++planned;
+      const bool is_opt_out = one.cause() == command::PendingSuppression::COMPLAINT ||
+                              one.cause() == command::PendingSuppression::UNSUBSCRIBE;
+      if (is_opt_out && one.from_domain().empty()) one.set_from_domain(FromDomainOf(one.mailing()));
       const absl::Status added = plan.AddPending(one, CampaignOf(one.mailing()));
       if (!added.ok()) return Fail(added);
     }

@@ -98,21 +98,23 @@ void SendCheck::Tick() {
   }
 }
 
+absl::StatusOr<std::string> SendCheck::WhySuppressed(const CheckedMail& mail,
+                                                     std::string_view address,
+                                                     const SuppressionRules& rules) const {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::optional<Suppression> row,
+                            FindSuppression(tables_.reader(), address, mail, rules, clock_.Now()));
+  if (!row) return "";
+  return format("In the suppression table since {}: {}",
+                absl::FormatTime("%Y-%m-%d", row->since, absl::UTCTimeZone()),
+                ToString(row->reason));
+}
+
 absl::StatusOr<SendCheck::Verdict> SendCheck::Check(
     const MailOrigin& origin, const StreamSettings* stream, const queue::QueueId& queue_id,
-    std::string_view address, const SuppressionRules& rules,
-    const std::optional<std::string>& sender) const {
+    std::string_view address, const std::optional<std::string>& sender) const {
   const absl::Time now = clock_.Now();
   const std::string hash = AddressHash(address);
   Verdict verdict;
-  HOLDFAST_ASSIGN_OR_RETURN(const std::optional<Suppression> row,
-                            FindSuppression(tables_.reader(), hash, origin, now, rules));
-  if (row && !rules.is_archive) {
-    verdict.suppressed = format("In the suppression table since {}: {}",
-                                absl::FormatTime("%Y-%m-%d", row->since, absl::UTCTimeZone()),
-                                ToString(row->reason));
-    return verdict;
-  }
   HOLDFAST_ASSIGN_OR_RETURN(verdict.counted,
                             HasDoubtfulRefusal(tables_.reader(), hash, origin.owner));
   if (!verdict.counted && !origin.mailing.empty()) {

@@ -1,8 +1,8 @@
 // node/outbound/suppression/send_check.h
-// SendCheck decides, just before each attempt of mail in a stream, whether a recipient is
+// SendCheck decides, just before each attempt of our clients' mail, whether a recipient is
 // suppressed, and makes its tokens. It reads this node's replica of the tables.
 //
-// An attempt first waits, in Await(), until
+// An attempt of mail in a stream first waits, in Await(), until
 //  - for bulk mail, the replica is known to lack nothing older than kSuppressionStalenessMax;
 //  - for mail with tokens, the row that they refer to is replicated. The first attempt writes it.
 //  - for bulk mail, a possible mass failure at its destination has been decided (mass_failure.h).
@@ -28,7 +28,7 @@
 #include "base/status.h"
 #include "node/outbound/suppression/recent_outcomes.h"
 #include "node/outbound/suppression/recipient_tokens.h"
-#include "node/outbound/suppression/suppression_table.h"
+#include "node/outbound/suppression/suppression_scope.h"
 #include "node/outbound/suppression/token.h"
 
 namespace holdfast::node {
@@ -37,18 +37,20 @@ class TableStore;
 
 inline constexpr absl::Duration kSuppressionStalenessMax = absl::Seconds(5);
 
-// What the check has found for one attempt. Recipients are named by their index in the message.
+// These hold what the check has found for one attempt. Recipients are named by their index in the
+// message.
+struct TableAttempt {
+  CheckedMail mail;
+  std::map<uint32_t, std::string> suppressed = {};  // With the text for their outcome.
+};
 struct StreamAttempt {
   MailOrigin origin;
-  bool ignores_opt_outs = false;
-  std::map<uint32_t, std::string> suppressed = {};  // With the text for their outcome.
-  std::set<uint32_t> counted = {};                  // Their delivery ends a series of bounces.
+  std::set<uint32_t> counted = {};  // Their delivery ends a series of bounces.
 };
 
 class SendCheck {
  public:
   struct Verdict {
-    std::string suppressed;  // Why; empty if the mail may be sent.
     bool counted = false;
     std::shared_ptr<const RecipientTokens> tokens;  // Null: nothing is added.
   };
@@ -64,11 +66,13 @@ class SendCheck {
   // attempt must not begin. `stream` is null if the policy no longer has it.
   void Await(const MailOrigin& origin, const StreamSettings* stream,
              const RecentOutcomes::Flow& flow, std::function<void(bool)> done);
-  // An error means that the mail must be deferred, and says why.
-  // `sender`: see MakeRecipientTokens().
+  // An error of the next two means that the mail must be deferred, and says why.
+  // Why the recipient is suppressed; empty if the mail may be sent.
+  absl::StatusOr<std::string> WhySuppressed(const CheckedMail& mail, std::string_view address,
+                                            const SuppressionRules& rules) const;
+  // For a recipient of mail in a stream. `sender`: see MakeRecipientTokens().
   absl::StatusOr<Verdict> Check(const MailOrigin& origin, const StreamSettings* stream,
                                 const queue::QueueId& queue_id, std::string_view address,
-                                const SuppressionRules& rules = {},
                                 const std::optional<std::string>& sender = std::nullopt) const;
   // Bulk mail is due, and the replica may be stale. Schedulers should not grant it meanwhile.
   bool bulk_must_wait() const;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/utf8.h"
-#include "node/config/stream_settings.h"
 #include "node/outbound/suppression/mass_failure.h"
 #include "node/replication/control/features.h"
 #include "node/replication/tables/table_batch.h"
@@ -25,6 +24,7 @@ constexpr std::array<std::string_view, 5> kReasonNames = {
     "manual", "unknown_recipient", "mailbox_full", "complaint", "unsubscribe"};
 // A cursor has only so many bytes of a row that its holder may not see.
 constexpr size_t kCursorPrefixBytes = 3;
+constexpr size_t kFromDomainsMax = 8;
 
 std::string RowKey(std::string_view address_hash, std::string_view owner, std::string_view stream) {
   return std::string(address_hash).append(owner).append(1, '\0').append(stream);
@@ -56,6 +56,8 @@ absl::StatusOr<Suppression> DecodeSuppression(std::string_view key, const std::s
   row.note = stored.note();
   if (stored.removed_us() != 0) row.removed = absl::FromUnixMicros(stored.removed_us());
   row.forgotten = stored.forgotten();
+  row.outside_streams = stored.outside_streams();
+  row.from_domains.insert(stored.from_domains().begin(), stored.from_domains().end());
   row.only_stream = stored.only_stream();
   row.bounced = stored.bounced();
   row.automatic = stored.automatic();
@@ -76,6 +78,8 @@ std::string EncodeSuppression(const Suppression& row, uint32_t level) {
   if (row.until != absl::InfiniteFuture()) stored.set_until_us(absl::ToUnixMicros(row.until));
   if (row.removed) stored.set_removed_us(absl::ToUnixMicros(*row.removed));
   stored.set_forgotten(row.forgotten);
+  stored.set_outside_streams(row.outside_streams);
+  for (const std::string& domain : row.from_domains) stored.add_from_domains(domain);
   if (level >= LevelOf(Feature::kOptOuts)) {
     stored.set_only_stream(row.only_stream);
     stored.set_bounced(row.bounced);
@@ -97,19 +101,13 @@ bool WouldHideOptOut(const Suppression& old, const Suppression& row) {
          (!old.is_opt_out() || (old.only_stream && !row.only_stream));
 }
 
-bool Matches(const Suppression& row, const SuppressionFilter& filter, absl::Time now) {
-  if (filter.only_bounces && (row.is_opt_out() || row.reason == SuppressionReason::kManual)) {
-    return false;
-  }
-  if (row.since < filter.since || row.since >= filter.until) return false;
-  if (row.owned.value_or(row.since) < filter.owner_added) return false;
-  if (!filter.mailing.empty() && row.mailing != filter.mailing && row.campaign != filter.mailing) {
-    return false;
-  }
-  if (!filter.domain.empty() && CanonicalDomainOf(row.address) != filter.domain) return false;
-  return (filter.inactive || row.IsActive(now)) && (!filter.owner || row.owner == *filter.owner) &&
-         (!filter.stream || row.stream == *filter.stream) &&
-         (!filter.reason || row.reason == *filter.reason);
+std::set<std::string> FromDomainsOfBoth(const Suppression& old, const Suppression& row) {
+  if (!old.is_opt_out() || !row.is_opt_out()) return (old.is_opt_out() ? old : row).from_domains;
+  if (old.from_domains.empty() || row.from_domains.empty()) return {};
+  std::set<std::string> both = old.from_domains;
+  both.insert(row.from_domains.begin(), row.from_domains.end());
+  if (both.size() > kFromDomainsMax) both.clear();
+  return both;
 }
 
 // Records a mailing's result among the last ones, in the order of time. A DSN follows the delivery
@@ -144,20 +142,6 @@ std::optional<SuppressionReason> ParseSuppressionReason(std::string_view name) {
   return static_cast<SuppressionReason>(found - kReasonNames.begin());
 }
 
-bool Stops(const Suppression& row, const MailOrigin& origin, const SuppressionRules& rules) {
-  if (row.owner != origin.owner && row.owner != kEverybody) return false;
-  if (row.is_opt_out() && !row.bounced) {
-    // An opt-out for all streams is older than the stream of API mail, which it did not stop.
-    if (rules.ignores_opt_outs || origin.stream == kApiStream) return false;
-  }
-  if (row.stream.empty() || row.stream == origin.stream) return true;
-  if (!origin.bulk) return false;
-  if (row.stream == kAllBulkStreams) return true;
-  if (!row.is_opt_out() || !rules.wide_opt_outs) return false;
-  return !row.only_stream ||
-         (rules.policy != nullptr && FindStream(*rules.policy, row.stream) == nullptr);
-}
-
 absl::StatusOr<std::vector<Suppression>> SuppressionsOf(const TableReader& tables,
                                                         std::string_view address_hash,
                                                         absl::Time now) {
@@ -172,17 +156,6 @@ absl::StatusOr<std::vector<Suppression>> SuppressionsOf(const TableReader& table
     from = std::move(page.next);
   }
   return rows;
-}
-
-absl::StatusOr<std::optional<Suppression>> FindSuppression(const TableReader& tables,
-                                                           std::string_view address_hash,
-                                                           const MailOrigin& origin, absl::Time now,
-                                                           const SuppressionRules& rules) {
-  HOLDFAST_ASSIGN_OR_RETURN(const auto rows, SuppressionsOf(tables, address_hash, now));
-  for (const Suppression& row : rows) {
-    if (Stops(row, origin, rules)) return std::optional(row);
-  }
-  return std::optional<Suppression>();
 }
 
 absl::StatusOr<bool> CountsFullMailbox(const TableReader& tables, std::string_view address_hash,
@@ -228,6 +201,19 @@ void PutOrigin(const MailOrigin& origin, TableBatch& batch) {
   row.set_mailing(origin.mailing);
   row.set_bulk(origin.bulk);
   batch.Put(kOriginTable, "", origin.Id(), row.SerializeAsString());
+}
+
+bool Matches(const Suppression& row, const SuppressionFilter& filter, absl::Time now) {
+  if (filter.only_bounces && !row.is_only_bounce()) return false;
+  if (row.since < filter.since || row.since >= filter.until) return false;
+  if (row.owned.value_or(row.since) < filter.owner_added) return false;
+  if (!filter.mailing.empty() && row.mailing != filter.mailing && row.campaign != filter.mailing) {
+    return false;
+  }
+  if (!filter.domain.empty() && CanonicalDomainOf(row.address) != filter.domain) return false;
+  return (filter.inactive || row.IsActive(now)) && (!filter.owner || row.owner == *filter.owner) &&
+         (!filter.stream || row.stream == *filter.stream) &&
+         (!filter.reason || row.reason == *filter.reason);
 }
 
 absl::StatusOr<SuppressionPage> ListSuppressions(const TableReader& tables,
@@ -292,9 +278,12 @@ absl::StatusOr<SuppressionPlan::Added> SuppressionPlan::Add(const Suppression& r
   if (old.IsActive(now_)) {
     merged.bounced = merged.is_opt_out() && (IsMoreThanOptOut(old) || IsMoreThanOptOut(row));
     merged.automatic = old.automatic && row.automatic;
+    merged.outside_streams = old.outside_streams || row.outside_streams;
+    merged.from_domains = FromDomainsOfBoth(old, row);
   }
   slot->planned = EncodeSuppression(merged, level_);
-  return replaces && !old.IsActive(now_) ? Added::kNew : Added::kExisted;
+  const bool is_wider = merged.outside_streams && !old.outside_streams;
+  return is_wider || (replaces && !old.IsActive(now_)) ? Added::kNew : Added::kExisted;
 }
 
 absl::Status SuppressionPlan::AddPending(const command::PendingSuppression& pending,
@@ -312,6 +301,7 @@ absl::Status SuppressionPlan::AddPending(const command::PendingSuppression& pend
   row.automatic = true;
   row.mailing = pending.mailing();
   row.campaign = campaign;
+  if (!pending.from_domain().empty()) row.from_domains = {pending.from_domain()};
   if (const auto id = queue::QueueId::Parse(pending.queue_id())) row.owned = id->time();
   switch (pending.cause()) {
     case command::PendingSuppression::UNKNOWN_RECIPIENT:
@@ -396,6 +386,21 @@ absl::Status SuppressionPlan::CountMailing(const command::PendingSuppression& pe
   row.since = absl::FromUnixMicros(counted.results().rbegin()->at_us());
   row.until = row.since + kFullMailboxPeriod;
   return Add(row, /*overrides_removal=*/false).status();
+}
+
+absl::Status SuppressionPlan::Widen(std::string_view address_hash, std::string_view owner,
+                                    absl::Time added) {
+  const std::string key = RowKey(address_hash, owner, "");
+  HOLDFAST_ASSIGN_OR_RETURN(Slot* const slot, Load(suppressions_, key));
+  if (!slot->planned) return absl::OkStatus();
+  HOLDFAST_ASSIGN_OR_RETURN(Suppression row, DecodeSuppression(key, *slot->planned));
+  if (row.outside_streams || row.reason != SuppressionReason::kManual || !row.IsActive(now_) ||
+      absl::AbsDuration(row.since - added) > absl::Minutes(1)) {
+    return absl::OkStatus();
+  }
+  row.outside_streams = true;
+  slot->planned = EncodeSuppression(row, level_);
+  return absl::OkStatus();
 }
 
 absl::Status SuppressionPlan::Remove(const Suppression& row) {

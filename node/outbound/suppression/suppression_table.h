@@ -1,5 +1,5 @@
 // node/outbound/suppression/suppression_table.h
-// The suppression table: addresses that mail in streams is not sent to. It is stored in the
+// The suppression table: addresses that our clients' mail is not sent to. It is stored in the
 // replicated tables (node/replication/tables), with three companions:
 //
 //   suppressions       address hash, owner, NUL, stream   one suppression, or its removal
@@ -7,8 +7,8 @@
 //   doubtful-refusals  the same key, without a stream     the first doubtful refusal
 //   mail-origins       origin id                          what tokens refer to (token.h)
 //
-// A row applies to the mail of one owner or of everybody; Stops() says in which streams. A removal
-// leaves a row with its time, so that an event from before it cannot suppress the address again.
+// A row belongs to one owner or to everybody; suppression_scope.h says which mail it stops. A
+// removal leaves a row with its time, so that an earlier event cannot suppress the address again.
 //
 // Changes are planned against this node's replica, as a batch that fails with kAborted if a row
 // that was read has changed. Planning the same change twice has no further effect.
@@ -23,6 +23,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,7 +40,6 @@ class PendingSuppression;
 namespace holdfast::node {
 
 class TableReader;
-struct PolicySettings;
 
 inline constexpr std::string_view kSuppressionTable = "suppressions";
 inline constexpr std::string_view kFullMailboxTable = "full-mailboxes";
@@ -81,6 +81,10 @@ struct Suppression {
   std::string note;                   // The remote's reply, or the operator's words.
   std::optional<absl::Time> removed;  // Set if it was removed.
   bool forgotten = false;  // Address and note are erased, and events do not restore them.
+  // A person has asked that all mail be stopped, also that in no stream. `stream` is empty.
+  bool outside_streams = false;
+  // Of an opt-out: the From domains of the messages that caused it. Empty: they are not all known.
+  std::set<std::string> from_domains = {};
 
   // These are stored from Feature::kOptOuts on.
   bool only_stream = false;  // An opt-out that was explicitly limited to `stream`.
@@ -94,29 +98,17 @@ struct Suppression {
   bool is_opt_out() const {
     return reason == SuppressionReason::kComplaint || reason == SuppressionReason::kUnsubscribe;
   }
+  bool is_only_bounce() const {
+    return !is_opt_out() && reason != SuppressionReason::kManual && !outside_streams;
+  }
   bool IsActive(absl::Time now) const { return !removed && now < until; }
   bool operator==(const Suppression&) const = default;
 };
 
-struct SuppressionRules {
-  bool wide_opt_outs = false;              // The cluster is at Feature::kOptOuts.
-  bool ignores_opt_outs = false;           // As in the message's envelope.
-  const PolicySettings* policy = nullptr;  // Null: every stream is taken to exist.
-  bool is_archive = false;                 // Nothing suppresses it.
-};
-
-// Whether an active row stops mail of `origin`. It stops its own stream. An opt-out also stops all
-// bulk mail, unless it was limited to a stream that still exists.
-bool Stops(const Suppression& row, const MailOrigin& origin, const SuppressionRules& rules);
 // The active rows of an address, for all owners.
 absl::StatusOr<std::vector<Suppression>> SuppressionsOf(const TableReader& tables,
                                                         std::string_view address_hash,
                                                         absl::Time now);
-// The row that stops mail of `origin` to the address; nullopt: it may be sent.
-absl::StatusOr<std::optional<Suppression>> FindSuppression(const TableReader& tables,
-                                                           std::string_view address_hash,
-                                                           const MailOrigin& origin, absl::Time now,
-                                                           const SuppressionRules& rules = {});
 // Whether full-mailbox bounces are being counted, so that a delivery must be reported.
 absl::StatusOr<bool> CountsFullMailbox(const TableReader& tables, std::string_view address_hash,
                                        const MailOrigin& origin);
@@ -135,7 +127,7 @@ struct SuppressionFilter {
   std::optional<std::string> stream = std::nullopt;
   std::optional<SuppressionReason> reason = std::nullopt;
   bool inactive = false;      // Also rows that were removed or have expired.
-  bool only_bounces = false;  // Only kUnknownRecipient and kMailboxFull.
+  bool only_bounces = false;  // See Suppression::is_only_bounce().
   std::string domain = {};    // In lower-case A-labels.
   std::string mailing = {};   // Or a campaign.
   absl::Time since = absl::InfinitePast();
@@ -143,6 +135,8 @@ struct SuppressionFilter {
   // When the user `owner` was added. Rows of an earlier user with that name do not match.
   absl::Time owner_added = absl::InfinitePast();
 };
+// Does not compare the address.
+bool Matches(const Suppression& row, const SuppressionFilter& filter, absl::Time now);
 struct SuppressionPage {
   std::vector<Suppression> rows;    // By address hash, owner and stream.
   std::optional<std::string> next;  // The next page's cursor; nullopt after the last page.
@@ -169,6 +163,9 @@ class SuppressionPlan {
   // The effect of a bounce, a delivery, a complaint or an unsubscribe.
   absl::Status AddPending(const command::PendingSuppression& pending,
                           std::string_view campaign = {});
+  // Makes an active manual row of `owner` without a stream stop mail outside streams too, if it was
+  // added within a minute of `added`.
+  absl::Status Widen(std::string_view address_hash, std::string_view owner, absl::Time added);
   // These take the key from `row`, and do nothing if there is no such row.
   absl::Status Remove(const Suppression& row);
   absl::Status Forget(const Suppression& row);

@@ -5,7 +5,12 @@
 #include <set>
 
 #include "base/text.h"
+#include "node/config/config_reader.h"
+#include "node/outbound/suppression/suppression_scope.h"
+#include "node/outbound/suppression/suppressions.h"
 #include "node/replication/control/features.h"
+#include "node/replication/control/policy.h"
+#include "node/replication/control/records.h"
 #include "node/replication/tables/fake_tables.h"
 #include "proto/command.pb.h"
 
@@ -41,7 +46,7 @@ class SuppressionTableTest : public testing::Test {
   }
   std::optional<Suppression> Find(const std::string& owner = "shop",
                                   const std::string& stream = "news") {
-    return FindSuppression(tables_.store.reader(), AddressHash(kPerson), {owner, stream, ""},
+    return FindSuppression(tables_.store.reader(), kPerson, {owner, stream}, {policy_, records_},
                            tables_.clock.Now())
         .value();
   }
@@ -61,6 +66,8 @@ class SuppressionTableTest : public testing::Test {
   }
 
   FakeTables tables_;
+  const PolicySnapshot policy_{1, ReadPolicy("").settings};
+  const RecordSnapshot records_;
   uint32_t level_ = LevelOf(Feature::kOptOuts);
 };
 
@@ -76,11 +83,11 @@ TEST_F(SuppressionTableTest, AnOptOutOfLevel3StopsItsStreamAndLaterAllBulkMail) 
   Record(Event(Pending::UNSUBSCRIBE, "a"));
   const Suppression row = Find().value();
   EXPECT_TRUE(!row.automatic && row.mailing.empty());
-  const SuppressionRules wide{.wide_opt_outs = true};
-  EXPECT_TRUE(Stops(row, {"shop", "news", "", false}, wide));
-  EXPECT_TRUE(Stops(row, {"shop", "offers", "", true}, wide));
-  EXPECT_FALSE(Stops(row, {"shop", "resets", "", false}, wide));
-  EXPECT_FALSE(Stops(row, {"other", "offers", "", true}, wide));
+  const SuppressionRules wide{policy_, records_};
+  EXPECT_TRUE(Stops(row, {"shop", "news", false}, wide));
+  EXPECT_TRUE(Stops(row, {"shop", "offers", true}, wide));
+  EXPECT_FALSE(Stops(row, {"shop", "resets", false}, wide));
+  EXPECT_FALSE(Stops(row, {"other", "offers", true}, wide));
 }
 
 TEST_F(SuppressionTableTest, AComplaintAboutTransactionalMailStopsOnlyBulkMail) {
@@ -101,7 +108,48 @@ TEST_F(SuppressionTableTest, ABounceAndAnOptOutDoNotHideEachOther) {
   ASSERT_TRUE(plan.Withdraw(imported.address_hash, "shop").ok());
   ASSERT_TRUE(Commit(plan).ok());
   EXPECT_TRUE(Find().value().is_opt_out());
-  EXPECT_TRUE(Stops(Find().value(), {"shop", "resets", ""}, {.ignores_opt_outs = true}));
+  EXPECT_TRUE(Stops(Find().value(), {.owner = "shop", .stream = "resets", .ignores_opt_outs = true},
+                    {policy_, records_}));
+}
+
+TEST_F(SuppressionTableTest, AManualRowIsNotLostInABounce) {
+  Record(Event(Pending::UNKNOWN_RECIPIENT));
+  EXPECT_FALSE(Find("shop", ""));
+  Suppression manual = SuppressionFor(kPerson, "shop", "", SuppressionReason::kManual).value();
+  manual.outside_streams = true;
+  SuppressionPlan plan = Plan();
+  EXPECT_EQ(plan.Add(manual, true).value(), SuppressionPlan::Added::kNew);
+  ASSERT_TRUE(plan.Withdraw(manual.address_hash, "shop").ok());
+  ASSERT_TRUE(Commit(plan).ok());
+  Record(Event(Pending::UNKNOWN_RECIPIENT));
+  EXPECT_FALSE(Matches(Find("shop", "").value(), {.only_bounces = true}, tables_.clock.Now()));
+}
+
+TEST_F(SuppressionTableTest, OnlyTheRowOfAnAuditEntryIsWidened) {
+  Suppression row = SuppressionFor(kPerson, "shop", "", SuppressionReason::kManual).value();
+  row.since = tables_.clock.Now();
+  for (const int hours_earlier : {1, 0}) {
+    EXPECT_FALSE(Find("shop", ""));
+    SuppressionPlan plan = Plan();
+    ASSERT_TRUE(plan.Add(row, true).ok());
+    ASSERT_TRUE(plan.Widen(row.address_hash, "shop", row.since - absl::Hours(hours_earlier)).ok());
+    ASSERT_TRUE(Commit(plan).ok());
+  }
+  EXPECT_TRUE(Find("shop", ""));
+}
+
+TEST_F(SuppressionTableTest, AnOptOutKeepsItsFromDomainsWhileAllAreKnown) {
+  using Domains = std::set<std::string>;
+  const auto after = [this](const std::string& domain) {
+    Pending event = Event(Pending::UNSUBSCRIBE);
+    event.set_from_domain(domain);
+    Record(event);
+    return Find().value().from_domains;
+  };
+  EXPECT_EQ(after("a.example"), Domains{"a.example"});
+  EXPECT_EQ(after("b.example"), (Domains{"a.example", "b.example"}));
+  EXPECT_EQ(after(""), Domains());
+  EXPECT_EQ(after("a.example"), Domains());
 }
 
 TEST_F(SuppressionTableTest, AMissingDomainSuppressesAfterThreeMailingsInARow) {

@@ -149,10 +149,12 @@ absl::StatusOr<Suppressions::Counts> Suppressions::AddPart(RowSpan rows, const A
       const bool is_undated = row.since == absl::UnixEpoch();
       row.since = is_undated ? now : std::min(row.since, now);
       row.owned = now;
+      row.outside_streams |= is_undated && row.reason == SuppressionReason::kManual;
       if (is_undated && row.is_opt_out() && row.stream.empty() &&
           parts_.level.Has(Feature::kOptOuts)) {
         row.stream = kAllBulkStreams;
       }
+      row.outside_streams &= row.stream.empty();
       HOLDFAST_ASSIGN_OR_RETURN(const SuppressionPlan::Added added, changes.Add(row, is_undated));
       counts.added += added == SuppressionPlan::Added::kNew;
       counts.existed += added == SuppressionPlan::Added::kExisted;
@@ -253,6 +255,16 @@ absl::StatusOr<SuppressionPage> Suppressions::RemovePage(const SuppressionFilter
 absl::StatusOr<size_t> Suppressions::Forget(const SuppressionFilter& filter, const Audit& audit,
                                             absl::Time deadline) {
   return ChangeAddress(filter, /*remove=*/false, /*forget=*/true, audit, deadline);
+}
+
+absl::Status Suppressions::Widen(std::span<const Suppression> added, absl::Time deadline) {
+  const auto plan = [added](SuppressionPlan& changes) -> absl::Status {
+    for (const Suppression& row : added) {
+      HOLDFAST_RETURN_IF_ERROR(changes.Widen(row.address_hash, row.owner, row.since));
+    }
+    return absl::OkStatus();
+  };
+  return Change(plan, std::nullopt, deadline);
 }
 
 absl::StatusOr<SuppressionPage> Suppressions::List(const SuppressionFilter& filter,

@@ -76,7 +76,8 @@ class Suppressions {
   explicit Suppressions(Parts parts) : parts_(std::move(parts)) {}
 
   // A row whose `since` is unset gets the current time, and overrides an earlier removal. From
-  // Feature::kOptOuts on, such an opt-out without a stream is stored for kAllBulkStreams.
+  // Feature::kOptOuts on, such an opt-out without a stream is stored for kAllBulkStreams. Such a
+  // manual row without a stream also stops mail outside streams.
   absl::StatusOr<Counts> Add(std::span<const Suppression> rows, const Audit& audit,
                              absl::Time deadline);
   // Removes the active rows of one address that match, and returns how many there were. With
@@ -90,6 +91,8 @@ class Suppressions {
   // Erases one address from the rows that match. They stay in force.
   absl::StatusOr<size_t> Forget(const SuppressionFilter& filter, const Audit& audit,
                                 absl::Time deadline);
+  // SuppressionPlan::Widen() for the address, owner and `since` of each of up to 2,000 rows.
+  absl::Status Widen(std::span<const Suppression> added, absl::Time deadline);
   // See ListSuppressions(). Skips empty pages for up to a second.
   absl::StatusOr<SuppressionPage> List(const SuppressionFilter& filter, std::string_view cursor,
                                        size_t rows_max);

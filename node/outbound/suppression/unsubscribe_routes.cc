@@ -93,6 +93,7 @@ ApiResponse RecordUnsubscribe(Suppressions& suppressions, const PolicyHolder& po
   command::Feedback feedback = FeedbackAbout(*resolved);
   feedback.set_kind(command::Feedback::UNSUBSCRIBE);
   feedback.set_suppress(true);
+  feedback.set_from_domain(resolved->token.sender);
   if (const absl::Status recorded = record(feedback, request.deadline); !recorded.ok()) {
     return ProblemOf(absl::UnavailableError(recorded.message()));
   }

@@ -67,6 +67,8 @@ TEST(PausesTest, MayHoldForOneSenderOrUser) {
   EXPECT_EQ(holding({"Anna@Shop.TEST", ""}, "x.test"), "sender anna@shop.test; ");
   EXPECT_EQ(holding({"anna@shop.test", "billing"}, "mx.big.test"),
             "sender anna@shop.test; sender @shop.test at .big.test; user billing; ");
+  EXPECT_EQ(holding({"anna+x@shop.test", ""}, "x.test"), "sender anna@shop.test; ");
+  EXPECT_EQ(holding({"anna-maria@shop.test", ""}, "x.test"), "");
   EXPECT_EQ(holding({"", ""}, "x.test"), "sender <>; ");
   EXPECT_EQ(holding({"b@shop.test", "other"}, "x.test"), "");
   EXPECT_EQ(pauses->HoldingAt(PausedKind::kDestination, "x.test", At(2)), nullptr)

@@ -253,14 +253,8 @@ const DestinationSettings& PolicySnapshot::DestinationFor(std::string_view desti
 
 const std::string* PolicySnapshot::Suppressed(std::string_view address) const {
   if (settings_.suppressions.empty()) return nullptr;
-  const size_t at = address.rfind('@');
-  if (at == std::string_view::npos) return nullptr;
-  const std::optional<std::string> domain = smtp::DomainKey(address.substr(at + 1));
-  if (!domain) return nullptr;
-  // Quotes without need make no other mailbox (RFC 5321 4.1.2).
-  const std::string local_part = smtp::ToLowerAscii(smtp::UnquoteLocalPart(address.substr(0, at)));
-  for (const std::string& one : {local_part, std::string()}) {
-    const auto found = settings_.suppressions.find(one + "@" + *domain);
+  for (const std::string& one : FormsWithExtension(this, address)) {
+    const auto found = settings_.suppressions.find(one);
     if (found != settings_.suppressions.end()) return &found->second;
   }
   return nullptr;

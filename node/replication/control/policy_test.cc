@@ -100,6 +100,7 @@ suppressions { address: "@dead.example" reason: "no such company" }
   EXPECT_EQ(*policy.Suppressed("any@dead.example"), "no such company");
   EXPECT_EQ(policy.Suppressed("other@example.com"), nullptr);
   EXPECT_EQ(policy.Suppressed("postmaster"), nullptr);
+  EXPECT_NE(policy.Suppressed("Gone+shop@example.com"), nullptr);
   EXPECT_EQ(*policy.Suppressed("\"g\\one\"@example.com"), "left") << "the same mailbox";
   EXPECT_EQ(policy.Suppressed("any@sub.dead.example"), nullptr) << "a domain is not its parent's";
   const PolicySnapshot quoted = Snapshot("suppressions { address: '\"a..b\"@docomo.example' }");

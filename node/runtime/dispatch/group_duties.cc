@@ -446,8 +446,9 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
   if (const command::Envelope& envelope = view.row.envelope(); !envelope.stream().empty()) {
     task->stream = std::make_shared<StreamAttempt>(StreamAttempt{
         {envelope.auth_user(), envelope.stream(), envelope.mailing(), envelope.bulk()}});
-    task->stream->ignores_opt_outs = envelope.ignores_opt_outs();
   }
+  if (std::optional<CheckedMail> mail = CheckedMailOf(view.row.envelope()))
+    task->suppression = std::make_shared<TableAttempt>(TableAttempt{*std::move(mail)});
   task->templated = TemplatedMailOf(task->queue_id, view.row);
   task->policy = parts_.policy.Current();
   for (const queue::rows::RecipientRow& recipient : unit.row.recipients()) {

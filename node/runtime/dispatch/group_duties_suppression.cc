@@ -1,5 +1,5 @@
-// The part of GroupDuties that applies the suppression table to mail in streams, and that reports
-// failed recipients to it.
+// The part of GroupDuties that applies the suppression table to our clients' mail, and that
+// reports failed recipients to it.
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -15,6 +15,7 @@
 #include "node/outbound/suppression/mass_failure.h"
 #include "node/outbound/suppression/send_check.h"
 #include "node/replication/control/features.h"
+#include "node/replication/control/records.h"
 #include "node/runtime/dispatch/attempt_judge.h"
 #include "node/runtime/dispatch/group_duties.h"
 
@@ -144,6 +145,21 @@ void AddPendingRows(const AttemptTask& task, const AttemptReport& report, uint32
   }
 }
 
+absl::Status LeaveOutByTable(const SendCheck& check, const SuppressionRules& rules,
+                             AttemptTask& task) {
+  TableAttempt& found = *task.suppression;
+  absl::Status status;
+  std::erase_if(task.recipients, [&](const AttemptRecipient& one) {
+    if (one.is_copy) return false;
+    absl::StatusOr<std::string> why = check.WhySuppressed(found.mail, one.recipient.mailbox, rules);
+    status.Update(why.status());
+    if (!why.ok() || why->empty()) return false;
+    found.suppressed[one.index] = *std::move(why);
+    return true;
+  });
+  return status;
+}
+
 }  // namespace
 
 void GroupDuties::StartAdmitted(const std::shared_ptr<AttemptTask>& task, const queue::UnitKey& key,
@@ -199,28 +215,25 @@ void GroupDuties::AwaitSuppressionTable(const std::shared_ptr<AttemptTask>& task
 }
 
 absl::Status GroupDuties::CheckSuppressionTable(const queue::QueueId& id, AttemptTask& task) const {
-  if (task.stream == nullptr || parts_.send_check == nullptr) return absl::OkStatus();
+  if (task.suppression == nullptr || parts_.send_check == nullptr) return absl::OkStatus();
+  const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
+  absl::Status status = LeaveOutByTable(
+      *parts_.send_check, {*task.policy, *records, parts_.level.Has(Feature::kOptOuts)}, task);
+  if (task.stream == nullptr) return status;
   StreamAttempt& found = *task.stream;
   const StreamSettings* const stream = FindStream(task.policy->settings(), found.origin.stream);
-  SuppressionRules rules{parts_.level.Has(Feature::kOptOuts), found.ignores_opt_outs,
-                         &task.policy->settings()};
   std::optional<std::string> sender;
   if (parts_.level.Has(Feature::kSenderInLink)) {
     sender = CanonicalDomainOf(task.transaction.reverse_path);
   }
-  absl::Status status;
   for (AttemptRecipient& one : task.recipients) {
-    rules.is_archive = one.is_copy;
     absl::StatusOr<SendCheck::Verdict> verdict =
-        parts_.send_check->Check(found.origin, stream, id, one.recipient.mailbox, rules, sender);
+        parts_.send_check->Check(found.origin, stream, id, one.recipient.mailbox, sender);
     status.Update(verdict.status());
     if (!verdict.ok()) continue;
-    if (!verdict->suppressed.empty()) found.suppressed[one.index] = std::move(verdict->suppressed);
     if (verdict->counted) found.counted.insert(one.index);
     one.tokens = std::move(verdict->tokens);
   }
-  std::erase_if(task.recipients,
-                [&found](const auto& one) { return found.suppressed.contains(one.index); });
   return status;
 }
 
@@ -244,8 +257,8 @@ void GroupDuties::AddSuppressions(const AttemptTask& task, const AttemptReport& 
     NoteRecentOutcomes(task, report, ReceiverOfTask(task, parts_.next_hops),
                        parts_.clock.SinceBoot(), *parts_.send_check->outcomes(), outcome);
   }
-  if (task.stream == nullptr) return;
-  for (const auto& [index, text] : task.stream->suppressed) {
+  if (task.suppression == nullptr) return;
+  for (const auto& [index, text] : task.suppression->suppressed) {
     const auto is_same = [index = index](const auto& one) { return one.recipient() == index; };
     // The policy may have begun to suppress it during the attempt.
     if (std::any_of(outcome->recipients().begin(), outcome->recipients().end(), is_same)) continue;

@@ -92,9 +92,7 @@ class MailingSender {
     if (arguments_.dry_run) return CheckOtherBatches();
     if (!FindDraft()) return;
     if (result_.mailing().state() == "draft") {
-      if (!Upload()) return;
-      WarnOfSuppressions();
-      if (!ConfirmIgnoredOptOuts() || !Start()) return;
+      if (!Upload() || !Start()) return;
       Say(format("mailing {}: {}", result_.mailing().id(), RowsText()));
     } else {
       const bool is_scheduled = result_.mailing().state() == "scheduled";
@@ -119,47 +117,6 @@ class MailingSender {
   void Warn(const std::string& text) {
     if (!session_.json()) session_.err() << "warning: " << Shown(text) << '\n';
     result_.add_warnings(text);
-  }
-
-  void WarnOfSuppressions() {
-    const admin::MailingSuppressions& found = result_.suppressions();
-    uint32_t opted_out = 0;
-    for (const admin::IgnoredOptOuts& one : found.ignored_opt_outs()) {
-      const bool has_user = !one.user().empty();
-      Warn(format("the mailing also goes to {} who opted out of mail {}; to skip them, {}",
-                  CountOf(one.recipients(), "recipient"),
-                  has_user ? "from the user " + one.user() : "without a user",
-                  has_user ? "use --user " + one.user() : "omit --user"));
-      opted_out += one.recipients();
-    }
-    if (found.for_users() <= opted_out) return;
-    Warn(
-        format("the mailing has no user, so it also goes to {0} suppressed for a user such as {1}; "
-               "to skip them, use --user {1}",
-               CountOf(found.for_users(), "recipient"), found.user()));
-  }
-
-  bool ConfirmIgnoredOptOuts() {
-    return result_.suppressions().ignored_opt_outs().empty() || !arguments_.may_ask ||
-           Confirm(session_, "Send to recipients who opted out");
-  }
-
-  void AddSuppressions(const admin::MailingSuppressions& found) {
-    if (found.for_users() > 0) {
-      admin::MailingSuppressions& sum = *result_.mutable_suppressions();
-      sum.set_for_users(sum.for_users() + found.for_users());
-      sum.set_user(found.user());
-    }
-    for (const admin::IgnoredOptOuts& one : found.ignored_opt_outs()) {
-      auto& all = *result_.mutable_suppressions()->mutable_ignored_opt_outs();
-      const auto same = std::find_if(
-          all.begin(), all.end(), [&one](const auto& other) { return other.user() == one.user(); });
-      if (same == all.end()) {
-        *all.Add() = one;
-      } else {
-        same->set_recipients(same->recipients() + one.recipients());
-      }
-    }
   }
 
   void ReadOptions() {
@@ -311,7 +268,6 @@ class MailingSender {
       session_.Fail(format("nothing was sent; the columns are: {}", fmt::join(names, ", ")));
       return false;
     }
-    AddSuppressions(response.suppressions());
     result_.set_valid(result_.valid() + response.valid());
     result_.set_duplicates(result_.duplicates() + response.duplicates());
     return AcceptInvalid(problems, response.invalid());
@@ -336,7 +292,6 @@ class MailingSender {
     for (int batch = 1; batch < batches(); ++batch) {
       if (!CheckBatch(batch)) return;
     }
-    WarnOfSuppressions();
     if (session_.json()) session_.PrintJson(result_);
     Say(format("dry run: {}; nothing was sent", RowsText()));
   }
@@ -359,8 +314,6 @@ class MailingSender {
     if (const std::string& why = response.suppressions().reason(); !why.empty()) {
       return session_.Fail(format("the sample was not sent: {}", why));
     }
-    AddSuppressions(response.suppressions());
-    WarnOfSuppressions();
     result_.set_valid(1);
     *result_.mutable_mailing() = response.mailing();
     Say(format("mailing {}: one sample for {}, with the values of line {}", response.mailing().id(),

@@ -1,4 +1,5 @@
-// `holdfast suppression ...`: the table of addresses that mail in streams is not sent to.
+// `holdfast suppression ...`: the table of addresses that our clients' mail is not sent to.
+#include <absl/strings/match.h>
 #include <absl/time/clock.h>
 #include <absl/time/time.h>
 #include <fmt/ranges.h>
@@ -51,7 +52,8 @@ SuppressionChoice AddSuppressionScope(CLI::App* verb, bool adds) {
       ->excludes(trusted);
   verb->add_option_function<std::string>(
       "--stream", [scope](const std::string& name) { scope->set_stream(name); },
-      adds ? "stop only this stream; default: all, or all bulk streams for an opt-out"
+      adds ? "stop only this stream; default: all mail for a manual row, all streams for a bounce, "
+             "and bulk mail for an opt-out"
            : "only rows for this stream");
   verb->add_option(
           "--cause,--reason", *scope->mutable_reason(),
@@ -106,7 +108,9 @@ void ApplySuppressionScope(const admin::SuppressionSelection& scope,
     entry->set_stream(scope.stream());
     entry->set_only_stream(true);
   }
-  if (!scope.reason().empty()) entry->set_reason(scope.reason());
+  if (scope.reason().empty()) return;
+  entry->set_reason(scope.reason());
+  entry->set_outside_streams(scope.reason() == "manual");
 }
 
 std::string SuppressionOwnerText(const std::string& owner) {
@@ -151,18 +155,23 @@ void RunSuppressionAdd(Session& session, const admin::SuppressionSelection& scop
     if (!session.Call(&SuppressionStub::SuppressionRemove, erase, &erased)) return;
   }
   NoteOptOutScope(session, scope, response);
-  const bool bulk_only = IsOptOutReason(entry.reason()) && response.opt_outs_stop_bulk_only();
-  const char* const all = bulk_only ? "all bulk streams" : "all streams";
   if (session.json()) return session.PrintJson(response);
-  session.out() << format("{} {} suppressed for {}, in {}{}\n", Shown(entry.address()),
+  std::string where;
+  if (!entry.stream().empty()) {
+    where = format(", in stream {}", entry.stream());
+  } else if (IsOptOutReason(entry.reason()) && response.opt_outs_stop_bulk_only()) {
+    where = ", in all bulk streams, mailings and messages with an unsubscribe link";
+  } else if (!entry.reason().empty() && entry.reason() != "manual") {
+    where = ", in all streams";
+  }
+  session.out() << format("{} {} suppressed for {}{}{}\n", Shown(entry.address()),
                           response.added() > 0 ? "is now" : "was already",
-                          SuppressionOwnerText(entry.owner()),
-                          entry.stream().empty() ? all : format("stream {}", entry.stream()),
+                          SuppressionOwnerText(entry.owner()), where,
                           entry.forgotten() ? "; only its hash is stored" : "");
 }
 
 void AddSuppressionAdd(CLI::App* group, Session& session) {
-  CLI::App* const verb = group->add_subcommand("add", "Stop mail in streams to an address");
+  CLI::App* const verb = group->add_subcommand("add", "Stop mail to an address");
   const auto entry = std::make_shared<admin::SuppressionEntry>();
   verb->add_option("ADDRESS", *entry->mutable_address(), "the recipient")->required();
   const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/true);
@@ -171,7 +180,8 @@ void AddSuppressionAdd(CLI::App* group, Session& session) {
       "--forget", [entry] { entry->set_forgotten(true); },
       "store only a hash of the address, and erase it from its other rows");
   verb->footer(
-      "Queued mail is stopped too. Mail outside streams is not checked against this table.\n"
+      "Queued mail is stopped too, and so is mail to extensions such as anna+shop@example.com.\n"
+      "DSNs and the mail of untrusted clients are not.\n"
       "Examples:\n"
       "  holdfast suppression add anna@example.com --note \"asked by phone\"\n"
       "  holdfast suppression add anna@example.com --user shop --stream news --cause unsubscribe");
@@ -263,6 +273,12 @@ void AddSuppressionRemove(CLI::App* group, Session& session) {
   });
 }
 
+std::string SuppressionStreamText(const admin::SuppressionEntry& row) {
+  if (row.outside_streams()) return "all mail";
+  if (row.stream().empty()) return "all streams";
+  return Shown(row.stream()) + (row.only_stream() ? " only" : "");
+}
+
 void PrintSuppressions(const admin::SuppressionListResponse& rows, bool with_address,
                        std::ostream& out) {
   std::vector<Column> columns = {{"MAIL OF"}, {"STREAM"}, {"REASON"},
@@ -279,7 +295,7 @@ void PrintSuppressions(const admin::SuppressionListResponse& rows, bool with_add
     }
     std::vector<std::string> cells = {
         SuppressionOwnerText(row.owner()),
-        row.stream().empty() ? "all" : Shown(row.stream()) + (row.only_stream() ? " only" : ""),
+        SuppressionStreamText(row),
         row.reason(),
         TimeText(row.since()),
         state,
@@ -309,6 +325,7 @@ void AddSuppressionShow(CLI::App* group, Session& session) {
       request.mutable_selection()->clear_address();
     }
     request.set_inactive(true);
+    request.set_with_base_address(true);
     admin::SuppressionListResponse all;
     if (!ForEachSuppressionPage(session, request, [&all](auto& page) { all.MergeFrom(page); }))
       return;
@@ -317,7 +334,11 @@ void AddSuppressionShow(CLI::App* group, Session& session) {
     if (all.entries().empty()) {
       session.out() << format("{} is not in the suppression table\n", Shown(scope->address()));
     } else {
-      PrintSuppressions(all, /*with_address=*/is_domain, session.out());
+      const bool has_base = std::ranges::any_of(all.entries(), [&scope](const auto& row) {
+        return scope->address().contains('@') && !row.address().empty() &&
+               !absl::EqualsIgnoreCase(row.address(), scope->address());
+      });
+      PrintSuppressions(all, /*with_address=*/is_domain || has_base, session.out());
     }
     if (all.has_policy_entry()) session.out() << PolicySuppressionText(all.policy_entry()) << '\n';
   });
@@ -363,6 +384,12 @@ std::string ExportedTime(const google::protobuf::Timestamp& time) {
                           absl::UTCTimeZone());
 }
 
+// The column only_stream.
+std::string_view ExportedScope(const admin::SuppressionEntry& row) {
+  if (row.outside_streams()) return "no";
+  return row.only_stream() ? "yes" : "";
+}
+
 void AddSuppressionExport(CLI::App* group, Session& session) {
   CLI::App* const verb =
       group->add_subcommand("export", "Write the suppressions in force as CSV, ordered by hash");
@@ -383,12 +410,11 @@ void AddSuppressionExport(CLI::App* group, Session& session) {
           session.PrintJson(row);
           continue;
         }
-        text +=
-            format("{},{},{},{},{},{},{},{},{},{}\n", lists::SpreadsheetCell(row.address()),
-                   row.hash(), lists::SpreadsheetCell(row.owner()),
-                   lists::SpreadsheetCell(row.stream()), row.reason(), ExportedTime(row.since()),
-                   ExportedTime(row.until()), lists::SpreadsheetCell(row.note()),
-                   row.forgotten() ? "yes" : "", row.only_stream() ? "yes" : "");
+        text += format(
+            "{},{},{},{},{},{},{},{},{},{}\n", lists::SpreadsheetCell(row.address()), row.hash(),
+            lists::SpreadsheetCell(row.owner()), lists::SpreadsheetCell(row.stream()), row.reason(),
+            ExportedTime(row.since()), ExportedTime(row.until()),
+            lists::SpreadsheetCell(row.note()), row.forgotten() ? "yes" : "", ExportedScope(row));
       }
       if (!session.json()) session.out() << std::exchange(text, "");
     });
@@ -408,9 +434,16 @@ class SuppressionImport {
   void Run(std::string_view bytes, const std::string& column) {
     const lists::MailingListOptions options{.address_column = column, .only_addresses = true};
     const auto take = [this](const lists::MailingRow& row) {
-      if (!failed_) Take(row);
+      if (!failed_ && !LacksCause()) Take(row);
     };
     const lists::ListProblems malformed = lists::ReadMailingList(bytes, options, take, &list_);
+    if (LacksCause()) {
+      throw CLI::ValidationError(
+          "--cause",
+          "the file has no causes, so nothing was imported; give unsubscribe or complaint to stop "
+          "bulk mail, unknown_recipient for bounces, or manual to stop all mail, including "
+          "password resets");
+    }
     for (const auto& [line, text] : malformed.first()) problems_.Add(line, text);
     unlisted_ += malformed.count() - malformed.first().size();
     if (rows_ > 0 && !IsExport()) NoteIgnoredColumns();
@@ -445,6 +478,7 @@ class SuppressionImport {
     entry->set_note(lists::WithoutFormulaGuards(cells[7]));
     entry->set_forgotten(cells[8] == "yes");
     entry->set_only_stream(cells.size() > 9 && cells[9] == "yes");
+    entry->set_outside_streams(cells.size() > 9 && cells[9] == "no");
     return ReadTime(cells[5], entry->mutable_since()) &&
            (cells[6].empty() || ReadTime(cells[6], entry->mutable_until()));
   }
@@ -456,6 +490,8 @@ class SuppressionImport {
            std::equal(columns.begin(), columns.end(), std::begin(kSuppressionColumns));
   }
 
+  bool LacksCause() const { return scope_.reason().empty() && !IsExport(); }
+
   void NoteIgnoredColumns() {
     std::set<size_t> ignored;
     for (size_t i = 0; i < list_.columns.size(); ++i) {
@@ -464,8 +500,7 @@ class SuppressionImport {
     if (ignored.empty()) return;
     list_.notes.push_back(
         format("only the addresses were read, not {}; every row is suppressed with --cause {}",
-               lists::CsvLayout{.header = list_.columns}.Describe(ignored),
-               scope_.reason().empty() ? "manual" : scope_.reason()));
+               lists::CsvLayout{.header = list_.columns}.Describe(ignored), scope_.reason()));
   }
 
   void Take(const lists::MailingRow& row) {
@@ -558,10 +593,12 @@ void AddSuppressionImport(CLI::App* group, Session& session) {
   verb->add_option("FILE", *path, "CSV, or one address in each line; - is standard input")
       ->required();
   const SuppressionChoice scope = AddSuppressionScope(verb, /*adds=*/true);
+  verb->get_option("--cause")->description("why the addresses are suppressed");
   verb->add_option("--column,--address-column", *column,
                    "the address column (a name, or a number from 1); default: detected");
   verb->footer(
       "A file from `holdfast suppression export` keeps its users, streams, reasons and times.\n"
+      "Any other file needs --cause.\n"
       "Bad rows are listed and skipped. Repeating an import is safe.\n"
       "Examples:\n"
       "  holdfast suppression import bounces.csv --user shop --cause unknown_recipient");
@@ -588,12 +625,12 @@ void AddSuppressionRotateKey(CLI::App* group, Session& session) {
 
 void AddSuppression(CLI::App& app, Session& session) {
   CLI::App* const group =
-      app.add_subcommand("suppression", "Manage addresses that mail in streams is not sent to");
+      app.add_subcommand("suppression", "Manage addresses that our clients' mail is not sent to");
   group->require_subcommand(1);
   group->footer(
       "Examples:\n"
       "  holdfast suppression show anna@example.com\n"
-      "  holdfast suppression import bounces.csv --user shop");
+      "  holdfast suppression import bounces.csv --user shop --cause unknown_recipient");
   AddSuppressionAdd(group, session);
   AddSuppressionRemove(group, session);
   AddSuppressionList(group, session);

@@ -48,6 +48,7 @@ void PrintSuppressionsOf(const admin::TraceRequest& criteria, const EventStyle& 
   const std::string& address = criteria.to().empty() ? criteria.address() : criteria.to();
   if (!address.contains('@') || address.starts_with('@')) return;
   request.mutable_selection()->set_address(address);
+  request.set_with_base_address(true);
   admin::SuppressionListResponse response;
   session.AllowSeconds(2);  // It needs a quorum, unlike the search.
   if (!session.Ask(&admin::SuppressionTable::Stub::SuppressionList, request, &response).ok())

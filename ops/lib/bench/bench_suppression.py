@@ -32,7 +32,8 @@ def run(options: argparse.Namespace, machine: str) -> int:
         print(f"before the import: {footprint(relay)}", flush=True)
         for title, result in (("new addresses", "added"), ("the same file again", "already suppressed")):
             begin = time.monotonic()
-            said = relay.nodes[0].cli("suppression", "import", str(path), timeout=IMPORT_SECONDS).stdout.strip()
+            said = relay.nodes[0].cli("suppression", "import", str(path), "--cause", "unknown_recipient",
+                                      timeout=IMPORT_SECONDS).stdout.strip()
             seconds = time.monotonic() - begin
             cases.expect(f"{options.addresses:,} {result}" in said, f"the import says: {said}")
             print(f"import, {title}: {seconds:.1f} s, {options.addresses / seconds:,.0f} a second; {footprint(relay)}",

@@ -74,7 +74,7 @@ class ChaosMailing:
         people.write_text("\n".join(["email", *self._addresses]))
         blocked.write_text("\n".join(["email", *(one for one in self._addresses if one.startswith("suppressed"))]))
         text.write_text("News for {{email}}.\n")
-        node.cli("suppression", "import", str(blocked))
+        node.cli("suppression", "import", str(blocked), "--cause", "manual")
         run = node.cli("--output", "json", "mailing", "send", "--list", str(people), "--text", str(text),
                        "--subject", "News", "--from", f"news@{DOMAIN}", "--no-summary", "--no-wait")
         self._id = json.loads(run.stdout)["mailing"]["id"]

@@ -2,16 +2,12 @@
 import csv
 import io
 import itertools
-import os
-import pty
 import re
-import subprocess
 import sys
 import urllib.parse
 
 import bulk_world
 import cases
-import harness
 import mailings
 from bulk_world import SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
@@ -147,44 +143,13 @@ def a_missing_domain_suppresses_after_repeats(world):
     eventually(lambda: rows(world, "typo.example.com"), ["unknown_recipient"])
 
 
-def the_command_reports_suppressions(world):
-    people = mailings.addresses("warned", 300)
-    suppress(world, people[-1], "--user", "shop")
-    for done in (command(world, people, "--dry-run"), command(world, people[-2:], "--no-wait")):
-        expect("1 recipient suppressed for a user such as shop" in done.stderr, done.stderr)
-    done = command(world, people, "--user", "shop", "--test-to", people[-1], "--no-wait")
-    expect(done.returncode == 1 and "is suppressed (manual)" in done.stderr, done.stderr)
-
-
-def the_command_names_the_owner_of_an_ignored_opt_out(world):
-    world.add_user("twin", senders=SENDER)
-    world.node.cli("user", "add", "stranger", "--senders", "@elsewhere.test")
-    people = mailings.addresses("ignored", 300)
-    for person, user in ((people[0], "shop"), (people[-1], "shop"), (people[1], "stranger")):
-        suppress(world, person, "--user", user, "--cause", "unsubscribe")
-    warning = "2 recipients who opted out of mail from the user shop; to skip them, use --user shop"
-    for flags in (["--dry-run"], ["--no-wait"], ["--user", "twin", "--dry-run"]):
-        done = command(world, people, *flags)
-        expect(done.returncode == 0 and warning in done.stderr, done.stderr)
-        expect_equal("the user stranger" in done.stderr, "twin" not in flags, f"another sender in {done.stderr}")
-    done = command(world, people, "--test-to", people[0], "--no-wait")
-    expect(done.returncode == 0 and "1 recipient who opted out of mail from the user shop" in done.stderr, done.stderr)
-    done = command(world, people, "--user", "shop", "--dry-run")
-    expect("opted out" not in done.stderr, done.stderr)
-
-
-def a_terminal_is_asked_before_an_opt_out_is_ignored(world):
-    suppress(world, "left@asked.test", "--user", "shop", "--cause", "unsubscribe")
-    words = [harness.find_binary("ops/cli/holdfast"), "--socket", str(world.node.socket),
-             *mailings.arguments(world, "email\nleft@asked.test\n", "Asked", "--name", "asked", "--no-summary")]
-    for answer, code, state in ((b"n\n", 1, "draft"), (b"y\n", 0, "finished")):
-        keyboard, terminal = pty.openpty()
-        os.write(keyboard, answer)
-        done = subprocess.run(words, stdin=terminal, stdout=terminal, stderr=terminal, timeout=SECONDS, check=False)
-        expect_equal(done.returncode, code, os.read(keyboard, 1 << 16).decode())
-        os.close(keyboard)
-        os.close(terminal)
-        expect_equal(mailings.status(world.node, campaign_id(world, "asked"))["state"], state, "the mailing")
+def a_sample_for_a_suppressed_address_is_reported(world):
+    suppress(world, "a@sample.test", "--user", "shop", "--cause", "manual")
+    suppress(world, "b@sample.test", "--user", "shop", "--cause", "unsubscribe")
+    for flags, cause in ((("--user", "shop", "--test-to", "a@sample.test"), "manual"),
+                         (("--test-to", "b@sample.test"), "unsubscribe")):
+        done = command(world, ["c@sample.test"], *flags, "--no-wait")
+        expect(done.returncode == 1 and f"is suppressed ({cause})" in done.stderr, done.stderr)
 
 
 def a_list_over_the_limit_is_not_counted(world):
@@ -328,8 +293,7 @@ def main():
     with bulk_world.World(nodes=3, policy=POLICY, steady_leaders=False) as world:
         for case in (an_opt_out_survives_changes_of_streams, an_opt_out_stops_no_password_reset,
                      hard_bounces_stop_api_mail_without_a_stream, a_missing_domain_suppresses_after_repeats,
-                     the_command_reports_suppressions, the_command_names_the_owner_of_an_ignored_opt_out,
-                     a_terminal_is_asked_before_an_opt_out_is_ignored, a_list_over_the_limit_is_not_counted,
+                     a_sample_for_a_suppressed_address_is_reported, a_list_over_the_limit_is_not_counted,
                      actions_on_a_user_cover_scheduled_mailings, a_new_user_sees_nothing_of_a_former_one,
                      requests_with_one_campaign_are_one_mailing, failed_and_removed_rows_can_be_sent_again,
                      a_bad_list_is_paused_and_stays_suppressed, a_gateway_that_bounces_everybody_suppresses_nobody,

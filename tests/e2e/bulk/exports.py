@@ -63,14 +63,16 @@ def options_take_an_address_with_its_name(world):
 
 
 def a_suppression_list_needs_no_header(world):
-    run = world.node.cli("suppression", "import", "-", input_text="a@ses.test,BOUNCE\nb@ses.test,COMPLAINT\n")
+    run = world.node.cli("suppression", "import", "-", "--cause", "complaint",
+                         input_text="a@ses.test,BOUNCE\nb@ses.test,COMPLAINT\n")
     expect("2 added" in run.stdout and "not column 2" in run.stderr, run.stdout + run.stderr)
-    run = world.node.cli("suppression", "import", "-", input_text="c@ses.test,d@ses.test\n", check=False)
+    run = world.node.cli("suppression", "import", "-", "--cause", "complaint",
+                         input_text="c@ses.test,d@ses.test\n", check=False)
     expect(all(part in run.stderr for part in ("input:1:", "--column", "nothing was imported")), run.stderr)
 
 
 def an_invisible_character_hides_nobody_from_a_suppression(world):
-    world.node.cli("suppression", "import", "-", input_text="\u200bfile@hidden.test\n")
+    world.node.cli("suppression", "import", "-", "--cause", "manual", input_text="\u200bfile@hidden.test\n")
     world.node.cli("suppression", "add", "Bo <option\u2060@hidden.test>")
     people = ["file@hidden.test", "option@hidden.test"]
     expect_equal(send(world, "\n".join(people), "Plain")["mailing"]["counts"]["suppressed"], 2, "suppressed")

@@ -227,7 +227,7 @@ def the_guides_commands_work(world):
 
 
 def bad_input_is_named(world):
-    done = world.node.cli("suppression", "import", "-", check=False,
+    done = world.node.cli("suppression", "import", "-", "--cause", "manual", check=False,
                           input_text="email,name\ngood@bad.test,A\nnonsense,B\n@bad.test,C\nshort@bad.test\n")
     expect(done.returncode == 1 and done.stdout.startswith("2 added"), done.stdout + done.stderr)
     expect_equal(sorted(re.findall(r"standard input:(\d+)", done.stderr)), ["3", "4"], done.stderr)
@@ -265,7 +265,7 @@ def exports_are_equal_after_a_replacement_and_a_restore(world):
     send(world, ["keeper@people.test"])
     link = link_of(world, "keeper@people.test")
     first = world.nodes[0]
-    added = first.cli("suppression", "import", "-", "--user", "shop", timeout=300,
+    added = first.cli("suppression", "import", "-", "--user", "shop", "--cause", "manual", timeout=300,
                       input_text="".join(f"u{number}@large.test\n" for number in range(12_000))).stdout
     expect(added.startswith("12,000 added"), added)
     exported = first.cli("suppression", "export").stdout

@@ -172,7 +172,7 @@ def the_cli_refuses_large_files_with_little_memory(node):
     (node.directory / "small").write_text("a@p.example\n")
     (node.directory / "wide").write_text("a@p.example" + "," * 10_000_000)
     send = ("mailing", "send", "--from", "a@shop.example", "--subject", "x")
-    for command in (("recipients", "import"), ("hosted", "import"), ("suppression", "import"),
+    for command in (("recipients", "import"), ("hosted", "import"), ("suppression", "import", "--cause", "manual"),
                     (*send, "--text", "small", "--list")):
         for name, words in (("huge", "larger than 1 GiB"), ("large", "out of memory"), ("wide", "")):
             said = run(*command, name)

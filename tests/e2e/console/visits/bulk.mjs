@@ -111,44 +111,45 @@ export const dialogs = {
     assert.match(await node.cli("mailing", "list"), /OPENS +CLICKS +NAME\n.* 2 +1 +News for/);
   },
 
-  async "the form observes an opt-out, unless a box is ticked"({ user, cluster: node }) {
+  async "a mailing obeys the opt-outs of its sender, whatever its user and stream"({
+    user,
+    cluster: node,
+  }) {
     await logIn(user, node);
     await unsubscribe("ada@inbox.example", user, node);
-    const override = user.scope.getByLabel("Also send to those who opted out");
-    await write(user, "By default");
-    assert.equal(await override.count(), 0);
-    await user.confirm();
-    assert.deepEqual(await outcome(node, "By default"), ["shop", 1, 1]);
-
-    await write(user, "Corrected", { User: "" });
-    await user.sees("1 recipient opted out of mail from the user shop");
-    await user.click("Send");
-    assert.ok(await override.evaluate(({ validity }) => validity.valueMissing));
-    await user.look("ignored opt-out");
-    await user.click("Switch to shop");
-    await user.sees(/^shop$/, user.scope);
-    await user.confirm();
-    assert.deepEqual(await outcome(node, "Corrected"), ["shop", 1, 1]);
-
-    await write(user, "Overridden", { User: "" });
-    await override.check();
-    await user.confirm();
-    assert.deepEqual(await outcome(node, "Overridden"), ["", 2, 0]);
+    await node.until(
+      async () => (await node.json("suppression", "show", "ada@inbox.example")).entries?.length,
+      "ada has opted out",
+    );
+    const policy = await node.cli("policy", "show");
+    await node.cli("policy", "apply", "-", { input: `${policy}\nstreams { name: "orders" }\n` });
+    for (const [subject, fields, owner] of [
+      ["By default", {}, "shop"],
+      ["Transactional", { Stream: "orders" }, "shop"],
+      ["Without a user", { User: "" }, ""],
+    ]) {
+      await write(user, subject, fields);
+      assert.equal(await user.scope.getByRole("checkbox").count(), 0);
+      await user.confirm();
+      assert.deepEqual(await outcome(node, subject), [owner, 1, 1]);
+    }
   },
 
-  async "an opt-out of mail without a user is not bypassed either"({ user, cluster: node }) {
+  async "an opt-out of mail without a user stops a user's mailing"({ user, cluster: node }) {
     await logIn(user, node);
     const html = () => readFileSync(`${user.settings.mailFolder}/bo@inbox.example`, "utf8");
-    await node.until(() => html().startsWith("Overridden"), "bo has the mailing without a user");
+    await node.until(() => html().startsWith("Without a user"), "bo has that mailing");
     await unsubscribe("bo@inbox.example", user, node);
+    await node.until(
+      async () => (await node.json("suppression", "show", "bo@inbox.example")).entries?.length,
+      "bo has opted out",
+    );
     await write(user, "Preselected");
-    await user.sees("1 recipient opted out of mail without a user");
-    await user.scope.getByLabel("Also send to those who opted out").waitFor();
     await user.click("Close dialog");
     await user.click("Send a test");
     await user.fill("To", "bo@inbox.example");
     await user.click("Send test");
-    await user.sees("The test was not sent: bo@inbox.example opted out");
+    await user.sees("The test was not sent: bo@inbox.example is suppressed (unsubscribe)");
   },
 
   async "few concerns leave no empty column"({ user, page, cluster: node }) {

@@ -9,7 +9,7 @@ import { Notice, Prose, Text, Time } from "@/ui";
 export function AddressSuppressions({ address }: { address: string }) {
   const { data, error } = useRead(
     SuppressionTable.method.suppressionList,
-    { selection: { address } },
+    { selection: { address }, withBaseAddress: true },
     { every: false, enabled: /.@./.test(address) },
   );
   if (hasCode(error, Code.Unavailable) || hasCode(error, Code.DeadlineExceeded)) {
@@ -21,7 +21,7 @@ export function AddressSuppressions({ address }: { address: string }) {
   }
   return data?.entries.map((entry) => (
     <Notice
-      key={`${entry.owner} ${entry.stream} ${entry.reason}`}
+      key={`${entry.hash} ${entry.owner} ${entry.stream} ${entry.reason}`}
       tone="attention"
       title={<Text>{`${address} is suppressed.`}</Text>}
       actions={<LiftButton entry={entry} />}

@@ -12,8 +12,10 @@ export const CAUSES: Record<string, string> = {
 export const isOptOut = (cause: string) => cause === "complaint" || cause === "unsubscribe";
 
 /** The mail that an entry stops. */
-export function scopeText({ owner, stream, reason, onlyStream }: SuppressionEntry): string {
+export function scopeText(entry: SuppressionEntry): string {
+  const { owner, stream, reason, onlyStream, outsideStreams } = entry;
   const whose = owner === "*" ? "" : ` of ${owner || "trusted clients"}`;
+  if (outsideStreams) return `All mail${whose}`;
   if (stream === "") return `All streams${whose}`;
   if (stream === "*bulk") return `Bulk mail${whose}`;
   return `Stream ${stream}${isOptOut(reason) && !onlyStream ? " and bulk mail" : ""}${whose}`;

@@ -23,11 +23,7 @@ export function UserField({ draft: { from, user, isUserChosen } }: { draft: Draf
     <Field
       {...USER}
       half
-      hint={
-        usual && usual !== user
-          ? `This address usually sends as ${usual}, whose opt-outs would not apply.`
-          : "Its opt-outs and limits apply."
-      }
+      hint="Its limits and manual suppressions apply."
       value={user}
       onChange={(chosen: string) => edit({ user: chosen, isUserChosen: true, template: "" })}
     />

@@ -1,10 +1,9 @@
 import { useQuery } from "@tanstack/react-query";
-import { type ReactNode, useState } from "react";
+import type { ReactNode } from "react";
 import { fieldOf, type Query } from "@/api";
 import { Findings } from "@/features/lists/Findings";
 import { href, navigate, plural, to } from "@/lib";
 import {
-  Button,
   ErrorNotice,
   Facts,
   FormDialog,
@@ -15,8 +14,8 @@ import {
   Time,
   Warnings,
 } from "@/ui";
-import { commandOf, type Draft, discard, drafts, edit, timesOf } from "./draft";
-import { mailOf, review, send, sendSample } from "./submit";
+import { commandOf, type Draft, discard, timesOf } from "./draft";
+import { review, send, sendSample } from "./submit";
 
 /** The result of a dry run. An error of the stream links to its settings; the draft stays. */
 export function Checked<T>(props: { query: Query<T>; children: (data: T) => ReactNode }) {
@@ -59,31 +58,9 @@ export function TestDialog({ draft }: { draft: Draft }) {
   );
 }
 
-function IgnoredOptOuts(props: { user: string; recipients: number; onSkip: () => void }) {
-  const { user, recipients, onSkip } = props;
-  return (
-    <Notice
-      tone="trouble"
-      actions={<Button onClick={onSkip}>Switch to {user || "no user"}</Button>}
-    >
-      <Text>{`${plural(recipients, "recipient")} opted out of ${mailOf(user)}, and would still get this mailing.`}</Text>
-    </Notice>
-  );
-}
-
-/** With another user, the review and its checkboxes start anew. */
-export function SendDialog({ draft: opened }: { draft: Draft }) {
-  const [draft, setDraft] = useState(opened);
-  function onUser(user: string) {
-    edit({ user, isUserChosen: true, template: "" });
-    setDraft(drafts.get());
-  }
-  return <ReviewDialog key={draft.user} draft={draft} onUser={onUser} />;
-}
-
-function ReviewDialog({ draft, onUser }: { draft: Draft; onUser: (user: string) => void }) {
+export function SendDialog({ draft }: { draft: Draft }) {
   const query = useQuery({
-    queryKey: ["mailing review", draft.user],
+    queryKey: ["mailing review"],
     queryFn: ({ signal }) => review(draft, signal),
     staleTime: "static",
     gcTime: 0,
@@ -119,12 +96,6 @@ function ReviewDialog({ draft, onUser }: { draft: Draft; onUser: (user: string) 
           required: true,
           when: () => invalid && valid,
         },
-        ignoreOptOuts: {
-          label: "Also send to those who opted out",
-          type: "checkbox",
-          required: true,
-          when: () => query.data?.ignoredOptOuts.size,
-        },
       }}
       command={({ skip }) => commandOf(draft, { "skip-invalid": skip })}
       run={run}
@@ -143,9 +114,6 @@ function ReviewDialog({ draft, onUser }: { draft: Draft; onUser: (user: string) 
             />
             <Warnings of={checked} />
             <Findings tone="trouble" lines={checked.problems} />
-            {[...checked.ignoredOptOuts].map(([user, recipients]) => (
-              <IgnoredOptOuts key={user} {...{ user, recipients }} onSkip={() => onUser(user)} />
-            ))}
           </>
         )}
       </Checked>

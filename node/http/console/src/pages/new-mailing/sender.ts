@@ -1,4 +1,4 @@
-// Opt-outs belong to a user, so a mailing should have the user who sends from its address.
+// Limits and suppressions belong to a user, so a mailing should have the user who sends from its address.
 
 interface Candidate {
   name: string;

@@ -12,10 +12,6 @@ const PAST_MS_MAX = 600_000;
 export const problemText = ({ line, text }: { line?: number; text: string }) =>
   line ? `Line ${line}: ${text}` : text;
 
-/** What an opt-out of this user is about. */
-export const mailOf = (user: string) =>
-  user ? `mail from the user ${user}` : "mail without a user";
-
 export function readList(draft: Draft, signal: AbortSignal) {
   const { content } = requestOf(draft);
   return read(
@@ -78,10 +74,7 @@ export async function review(draft: Draft, signal: AbortSignal) {
     problems: list.problems.map(problemText),
     warnings: [] as string[],
     warningDetails: [] as ErrorDetail[],
-    /** Recipients who get the mailing although they opted out, by the user of the opt-out. */
-    ignoredOptOuts: new Map<string, number>(),
   };
-  const suppressed = { recipients: 0, user: "" };
   for (const [number, { recipients, lines }] of list.batches.entries()) {
     const verdict = await read(
       createMailing,
@@ -95,19 +88,6 @@ export async function review(draft: Draft, signal: AbortSignal) {
     );
     result.warnings.push(...verdict.warnings);
     result.warningDetails.push(...verdict.warningDetails);
-    const { forUsers = 0, user = "", ignoredOptOuts = [] } = verdict.suppressions ?? {};
-    suppressed.recipients += forUsers;
-    suppressed.user ||= user;
-    for (const one of ignoredOptOuts) {
-      const earlier = result.ignoredOptOuts.get(one.user) ?? 0;
-      result.ignoredOptOuts.set(one.user, earlier + one.recipients);
-    }
-  }
-  const optedOut = [...result.ignoredOptOuts.values()].reduce((sum, one) => sum + one, 0);
-  if (suppressed.recipients > optedOut) {
-    result.warnings.push(
-      `The mailing also goes to ${plural(suppressed.recipients, "recipient")} suppressed for a user such as ${suppressed.user}. To skip them, send it as that user.`,
-    );
   }
   return result;
 }
@@ -119,11 +99,6 @@ export async function sendSample(draft: Draft, address: string, signal: AbortSig
   const name = draft.name ? `test of ${draft.name}` : "test";
   const recipients = [{ address, name: first?.name, variables: first?.variables }];
   const request = { ...requestOf(draft), name, recipients, noSummary: true };
-  const dryRun = { ...request, dryRun: true, noWarnings: true };
-  const { suppressions } = await read(createMailing, dryRun, { signal, ...SLOW });
-  const [optOut] = suppressions?.ignoredOptOuts ?? [];
-  if (optOut)
-    throw new Error(`The test was not sent: ${address} opted out of ${mailOf(optOut.user)}.`);
   const response = await change(createMailing, request, SLOW);
   const refusal =
     response.problems[0]?.text ??

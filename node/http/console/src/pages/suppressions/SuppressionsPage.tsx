@@ -120,7 +120,7 @@ export default function SuppressionsPage() {
   return (
     <Page
       title="Suppressions"
-      description="Addresses that get no mail in streams, after a hard bounce, a complaint or an unsubscribe."
+      description="Addresses that mail is not sent to, after a hard bounce, a complaint, an unsubscribe or a manual entry."
       actions={
         <>
           <Export request={request} />
