@@ -99,7 +99,7 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     if (webhook.basic_auth())
       HOLDFAST_RETURN_IF_ERROR(AtField("basic_auth", CheckBasicAuth(secrets.basic_auth)));
     HOLDFAST_RETURN_IF_ERROR(AtField("secret", CheckWebhookSecret(kind, secrets.signing)));
-    if (secrets.Encode() != secrets.signing || settings.allow_http() ||
+    if (!secrets.previous.empty() || webhook.basic_auth() || settings.allow_http() ||
         absl::StartsWithIgnoreCase(settings.url(), "http://localhost") ||
         !settings.authority().empty() || settings.connections_max() != 0) {
       HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kWebhookOptions));
@@ -107,8 +107,8 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     if (std::any_of(settings.types().begin(), settings.types().end(), IsTrackingEventType)) {
       HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kTracking));
     }
-    return parts_.record_store.Change({{std::string(kWebhookKind), name, version, false,
-                                        webhook.SerializeAsString(), secrets.Encode()}},
+    secrets.url = settings.url();
+    return parts_.record_store.Change({WebhookEdit(name, version, webhook, secrets, parts_.level)},
                                       note, deadline);
   }
 
@@ -145,8 +145,8 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     if (row == nullptr) return NoSuchWebhook(request.name());
     if (request.fields().empty()) return absl::InvalidArgumentError("no change was given");
     admin::WebhookRecord webhook = WebhookOf(*row);
-    HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed, parts_.record_store.Secret(*row));
-    WebhookSecrets secrets = WebhookSecrets::Decode(sealed);
+    HOLDFAST_ASSIGN_OR_RETURN(WebhookSecrets secrets, SecretsOfWebhook(parts_.record_store, *row));
+    webhook.mutable_settings()->set_url(secrets.url);
     bool rotates = false;
     for (const std::string& name : request.fields()) {
       if (const auto* const field = admin::WebhookSettings::descriptor()->FindFieldByName(name)) {
@@ -172,6 +172,17 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     return absl::OkStatus();
   }
 
+  // A webhook whose key is lost stays listed, so that it can be replaced.
+  void AddUrl(const RecordRow& row, admin::Webhook* webhook) const {
+    if (!webhook->settings().url().empty()) return;
+    const absl::StatusOr<WebhookSecrets> secrets = SecretsOfWebhook(parts_.record_store, row);
+    if (secrets.ok()) {
+      webhook->mutable_settings()->set_url(secrets->url);
+    } else if (webhook->problem().empty()) {
+      webhook->set_problem(format("this node cannot read its URL: {}", Message(secrets.status())));
+    }
+  }
+
   absl::Status List(const AdminCall&, const admin::WebhookListRequest&,
                     admin::WebhookListResponse* response) const {
     const std::shared_ptr<const RecordSnapshot> records = parts_.record_store.Current();
@@ -191,6 +202,7 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
       }
       webhook.set_state(paused ? "paused" : failing ? "failing" : "active");
       webhook.set_problem(paused ? stored.paused() : cursor.last_error());
+      AddUrl(row, &webhook);
       webhook.set_node_id(WebhookNode(parts_, group, cursor).value());
       webhook.set_events_sent(cursor.events_sent());
       *webhook.mutable_set_aside() = SetAsideEventsOf(*records, row.name);

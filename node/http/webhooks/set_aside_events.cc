@@ -109,12 +109,11 @@ absl::Status ResendEvent(RecordStore& records, const RecordRow& row, const Histo
     return MakeStatus(absl::StatusCode::kNotFound, "webhook {} does not take event {}", row.name,
                       event_id);
   }
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed, records.Secret(row));
+  HOLDFAST_ASSIGN_OR_RETURN(const WebhookSecrets secrets, SecretsOfWebhook(records, row));
   for (const WebhookMessage& message : messages) {
     const Awaited<absl::StatusOr<HttpsAnswer>> answer;
     HttpsClient https;
-    https.Fetch(WebhookPost(webhook, message, WebhookSecrets::Decode(sealed), clock.Now()),
-                answer.Callback());
+    https.Fetch(WebhookPost(webhook, message, secrets, clock.Now()), answer.Callback());
     const absl::Status status = WebhookFailureOf(answer.Wait());
     if (status.ok()) continue;
     if (absl::IsDeadlineExceeded(status)) {

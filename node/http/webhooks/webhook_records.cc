@@ -15,6 +15,7 @@
 #include "node/replication/peers/peers.h"
 #include "proto/command.pb.h"
 #include "queue/state/feedback.h"
+#include "queue/state/queue_types.h"
 
 namespace holdfast::node {
 namespace {
@@ -37,12 +38,43 @@ admin::WebhookRecord WebhookOf(const RecordRow& row) {
   return webhook;
 }
 
+absl::StatusOr<WebhookSecrets> SecretsOfWebhook(const RecordStore& records, const RecordRow& row) {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed, records.Secret(row));
+  WebhookSecrets secrets = WebhookSecrets::Decode(sealed);
+  if (secrets.url.empty()) secrets.url = WebhookOf(row).settings().url();
+  return secrets;
+}
+
+RecordEdit WebhookEdit(std::string name, uint64_t expected_version, admin::WebhookRecord webhook,
+                       WebhookSecrets secrets, const FeatureLevel& level) {
+  webhook.mutable_settings()->set_url(
+      level.Has(Feature::kSealedWebhookUrls) ? "" : std::exchange(secrets.url, ""));
+  return {std::string(kWebhookKind),   std::move(name), expected_version, false,
+          webhook.SerializeAsString(), secrets.Encode()};
+}
+
 absl::Status SaveWebhook(RecordStore& records, const RecordRow& row,
                          const admin::WebhookRecord& webhook, const ChangeNote& note,
                          absl::Time deadline) {
   RecordEdit edit{row.kind, row.name, row.version, false, webhook.SerializeAsString(), ""};
   HOLDFAST_ASSIGN_OR_RETURN(edit.secret, records.Secret(row));
   return records.Change({std::move(edit)}, note, deadline);
+}
+
+absl::Status SealWebhookUrls(RecordStore& records, const FeatureLevel& level, absl::Time deadline) {
+  const std::shared_ptr<const RecordSnapshot> all = records.Current();
+  const ChangeNote note{std::string(queue::kQueueActor), std::string(kUpkeepVerb), "", ""};
+  for (const RecordRow& row : all->All(kWebhookKind)) {
+    const admin::WebhookRecord webhook = WebhookOf(row);
+    if (webhook.settings().url().empty()) continue;
+    // The node reports a key that it lacks.
+    const absl::StatusOr<WebhookSecrets> secrets = SecretsOfWebhook(records, row);
+    if (!secrets.ok()) continue;
+    RecordEdit edit = WebhookEdit(row.name, row.version, webhook, *secrets, level);
+    edit.author = RecordStore::AuthorOf(row);
+    HOLDFAST_RETURN_IF_ERROR(records.Change({std::move(edit)}, note, deadline));
+  }
+  return absl::OkStatus();
 }
 
 WebhookFormat FormatOf(const admin::WebhookRecord& webhook) {
@@ -63,7 +95,7 @@ HttpsRequest WebhookPost(const admin::WebhookRecord& webhook, const WebhookMessa
   constexpr size_t kAnswerBytesMax = 1 << 20;
   if (now >= TimeOfStamp(webhook.previous_secret_until())) secrets.previous.clear();
   HttpsRequest request = SignWebhookMessage(FormatOf(webhook), message, secrets, now);
-  request.url = webhook.settings().url();
+  request.url = secrets.url;
   request.authority = webhook.settings().authority();
   request.timeout = kWebhookTimeout;
   request.answer_bytes_max = kAnswerBytesMax;

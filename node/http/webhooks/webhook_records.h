@@ -2,13 +2,14 @@
 // A webhook's settings are a record of the control group. Its cursor changes with every request, so
 // it is a row of the queue group that its name hashes to (queue/state/feedback.h).
 //
-// Threads: thread-safe. SaveWebhook() and CommitWebhookCursor() wait for the commit.
+// Threads: thread-safe. The functions that change a record or a cursor wait for the commit.
 #pragma once
 
 #include <absl/time/time.h>
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "base/clock.h"
@@ -26,11 +27,19 @@ namespace holdfast::node {
 inline constexpr std::string_view kWebhookKind = "webhook";
 inline constexpr absl::Duration kWebhookTimeout = absl::Seconds(20);
 
+// The unencrypted part, which lacks the URL from Feature::kSealedWebhookUrls on.
 admin::WebhookRecord WebhookOf(const RecordRow& row);
-// Replaces the record and keeps its secret. kAborted: it has changed since `row` was read.
+// The secrets and the URL, wherever that is stored. Fails if this node lacks the secrets key.
+absl::StatusOr<WebhookSecrets> SecretsOfWebhook(const RecordStore& records, const RecordRow& row);
+// The stored form at this level. The URL is that of `secrets`.
+RecordEdit WebhookEdit(std::string name, uint64_t expected_version, admin::WebhookRecord webhook,
+                       WebhookSecrets secrets, const FeatureLevel& level);
+// Replaces the record, and keeps its secrets and URL. kAborted: it has changed since `row` was read.
 absl::Status SaveWebhook(RecordStore& records, const RecordRow& row,
                          const admin::WebhookRecord& webhook, const ChangeNote& note,
                          absl::Time deadline);
+// Encrypts the URLs that were stored at a lower level, or restored from a backup of that level.
+absl::Status SealWebhookUrls(RecordStore& records, const FeatureLevel& level, absl::Time deadline);
 
 WebhookFormat FormatOf(const admin::WebhookRecord& webhook);
 EventFilter FilterOf(const admin::WebhookRecord& webhook);

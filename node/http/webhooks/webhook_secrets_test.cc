@@ -16,6 +16,20 @@ TEST(WebhookSecretsTest, OneSecretIsStoredAsAtLevelThree) {
             "a:b c");
 }
 
+TEST(WebhookSecretsTest, TheUrlIsTheFourthLine) {
+  EXPECT_EQ((WebhookSecrets{"key", "", "", "https://a.example/t"}.Encode()),
+            "key\n\n\nhttps://a.example/t");
+  EXPECT_EQ(WebhookSecrets::Decode("key\n\n\nhttps://a.example/t").url, "https://a.example/t");
+  EXPECT_EQ(WebhookSecrets::Decode("key\nold\na:b").url, "");
+}
+
+TEST(WebhookSecretsTest, AnErrorLosesTheHost) {
+  EXPECT_EQ(WithoutUrlHost("t0k.a.example: no route to t0k.a.example", "https://t0k.a.example:8/x"),
+            "the receiver: no route to the receiver");
+  EXPECT_EQ(WithoutUrlHost("[::1]: no answer", "http://[::1]:80"), "the receiver: no answer");
+  EXPECT_EQ(WithoutUrlHost("no key", ""), "no key");
+}
+
 TEST(WebhookSecretsTest, CredentialsLeaveTheUrl) {
   const std::array<std::string, 3> cases[] = {
       {"https://a:b@h.example/x", "https://h.example/x", "a:b"},

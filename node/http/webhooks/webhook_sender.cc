@@ -31,6 +31,8 @@ constexpr absl::Duration kSkippedCommitInterval = absl::Seconds(10);
 // move restarts the backoff, so moves become rare while the receiver is down for all nodes.
 constexpr absl::Duration kWebhookTurnMin = absl::Seconds(10);
 constexpr absl::Duration kWebhookTurnMax = absl::Minutes(10);
+constexpr absl::Duration kSealingTimeout = absl::Seconds(2);
+constexpr absl::Duration kSealingRetryWait = absl::Seconds(10);
 constexpr size_t kWebhookErrorBytesMax = 300;
 constexpr int kGone = 410;
 
@@ -106,8 +108,7 @@ class WebhookSender::Worker {
       return absl::FailedPreconditionError(
           "history is disabled on the node that sends this webhook; enable it on all nodes");
     }
-    HOLDFAST_ASSIGN_OR_RETURN(const std::string sealed, parts_.record_store.Secret(row_));
-    secrets_ = WebhookSecrets::Decode(sealed);
+    HOLDFAST_ASSIGN_OR_RETURN(secrets_, SecretsOfWebhook(parts_.record_store, row_));
     HOLDFAST_ASSIGN_OR_RETURN(EventFeed feed, OpenFeed());
     WebhookWindow window(FormatOf(webhook_), webhook_.epoch(),
                          webhook_.settings().connections_max(), Random::FromKernel());
@@ -200,8 +201,7 @@ class WebhookSender::Worker {
           {{"webhook", row_.name}, {"status", answer.status}, {"id", verdict.event->id()}});
     }
     if (is_set_aside && parts_.level.Has(Feature::kSetAsideEvents)) {
-      unrecorded_.emplace_back(*verdict.event,
-                               smtp::Printable(Message(failure), kWebhookErrorBytesMax));
+      unrecorded_.emplace_back(*verdict.event, StoredError(failure));
     }
     if (verdict.kind != WebhookWindow::Verdict::kFailed || cancelled_) return;
     if (answer.status == kGone) Pause();
@@ -259,6 +259,10 @@ class WebhookSender::Worker {
     return CommitWebhookCursor(parts_.groups, parts_.clock, group_, cursor_).ok();
   }
 
+  std::string StoredError(const absl::Status& why) const {
+    return smtp::Printable(WithoutUrlHost(Message(why), secrets_.url), kWebhookErrorBytesMax);
+  }
+
   // Commits the failure, so that every node can show it.
   void RecordFailure(const absl::Status& why, absl::Duration retry_in) {
     owner_.failures_.Increment();
@@ -269,9 +273,7 @@ class WebhookSender::Worker {
     }
     failing_since_us_ = cursor_.failing_since_us();
     // The fault may be that of this node's network, disk or key.
-    cursor_.set_last_error(format("{} (sent from {})",
-                                  smtp::Printable(Message(why), kWebhookErrorBytesMax),
-                                  parts_.hostname));
+    cursor_.set_last_error(format("{} (sent from {})", StoredError(why), parts_.hostname));
     Log(LogLevel::kWarn, "webhook_failed",
         {{"webhook", row_.name},
          {"reason", cursor_.last_error()},
@@ -344,6 +346,16 @@ WebhookSender::WebhookSender(const Parts& parts)
   parts.duties.Add({.name = "webhooks",
                     .context = parts.background,
                     .pass = [this](const DutyPass&) { FollowWebhooks(); }});
+  parts.duties.Add({.name = "webhook_urls",
+                    .context = parts.background,
+                    .interval = absl::Seconds(1),
+                    .feature = Feature::kSealedWebhookUrls,
+                    .leader_of = kControlGroup,
+                    .pass = [this](const DutyPass& pass) {
+                      const absl::Time deadline = parts_.clock.Now() + kSealingTimeout;
+                      if (!SealWebhookUrls(parts_.record_store, parts_.level, deadline).ok())
+                        pass.RunAgainIn(kSealingRetryWait);
+                    }});
 }
 
 WebhookSender::~WebhookSender() { Stop(); }

@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "base/text.h"
@@ -135,7 +136,31 @@ std::string FieldValuesText(std::vector<std::string> values,
   return format("{}", fmt::join(values, ", "));
 }
 
+// The first three lines, without empty ones at their end, and the rest.
+std::pair<std::string_view, std::string_view> SplitSealedPart(std::string_view text) {
+  size_t end = 0;
+  for (int line = 0; line < 3; ++line) end = std::min(text.find('\n', end), text.size() - 1) + 1;
+  const std::string_view lines = text.substr(0, end);
+  return {lines.substr(0, lines.find_last_not_of('\n') + 1), text.substr(end)};
+}
+
+void CompareHidden(std::string_view name, std::string_view before, std::string_view after,
+                   AuditObject* object) {
+  if (before == after) return;
+  object->Compare(std::string(name), before.empty() ? "" : "(old value)",
+                  after.empty() ? "" : "(new value)");
+}
+
 }  // namespace
+
+void CompareSecrets(std::string_view before, std::string_view after, AuditObject* object) {
+  const std::string_view rest = RecordKindOf(object->kind, object->name).sealed_rest;
+  if (rest.empty()) return CompareHidden("secret", before, after, object);
+  const auto [old_secret, old_rest] = SplitSealedPart(before);
+  const auto [new_secret, new_rest] = SplitSealedPart(after);
+  CompareHidden(rest, old_rest, new_rest, object);
+  CompareHidden("secret", old_secret, new_secret, object);
+}
 
 void CompareRecords(const std::string& before, const std::string& after, AuditObject* object) {
   FieldValues old_fields = FieldsOfRecord(*object, before);

@@ -18,6 +18,8 @@ struct RecordKind {
   // The message in its plaintext part, whose changes the audit log shows. Empty: none are shown.
   std::string_view type = {};
   std::string_view name_prefix = {};  // The row is only for such names.
+  // What the audit log calls the sealed part from its fourth line on. Empty: it is part of the secret.
+  std::string_view sealed_rest = {};
 };
 
 inline constexpr RecordKind kRecordKinds[] = {
@@ -43,7 +45,7 @@ inline constexpr RecordKind kRecordKinds[] = {
     {"secret", RecordKind::kInBackup, "secret", "holdfast.record.Secret"},
     {"tokenkey", RecordKind::kInBackup},
     {"user", RecordKind::kInBackup, "user", "holdfast.record.User"},
-    {"webhook", RecordKind::kInBackup, "webhook", "holdfast.admin.WebhookRecord"},
+    {"webhook", RecordKind::kInBackup, "webhook", "holdfast.admin.WebhookRecord", "", "url"},
     {"webhook-set-aside", RecordKind::kLeftOut},
 };
 

@@ -47,9 +47,9 @@ AuditObject ObjectOfEdit(const RecordEdit& edit, const RecordRow* row, SecretKey
   CompareRecords(row == nullptr ? "" : RecordStore::OpenPart(*row), edit.remove ? "" : edit.open,
                  &object);
   const bool had_secret = row != nullptr && RecordStore::HasSecret(*row);
-  const bool has_secret = !edit.remove && !edit.secret.empty();
-  if (!had_secret || !has_secret || RecordStore::Secret(*row, keys).value_or("") != edit.secret)
-    object.Compare("secret", had_secret ? "(old value)" : "", has_secret ? "(new value)" : "");
+  // If the old secret cannot be read, its encrypted form stands for it.
+  CompareSecrets(had_secret ? RecordStore::Secret(*row, keys).value_or(ValueOf(*row).sealed()) : "",
+                 edit.remove ? "" : edit.secret, &object);
   return object;
 }
 

@@ -392,6 +392,10 @@ class Planner {
   }
 
   void PlanEntry(config::WebhookEntry have, const config::WebhookEntry& want, bool is_new) {
+    if (!is_new && have.url().empty() && (want.has_url() || have.allow_http())) {
+      Problem(want, "url", "the node cannot read the stored URL; see `holdfast webhook list`");
+      return;
+    }
     if (!want.has_url()) {
       auto kept = RequestFrom<admin::WebhookSettings>(want);
       kept.set_url(have.url());

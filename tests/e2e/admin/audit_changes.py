@@ -40,8 +40,7 @@ def users_accounts_and_webhooks(node):
     run(node, f"webhook add chat http://127.0.0.1:9/hooks/{SECRET}")
     run(node, f"webhook add crm http://crm:{SECRET}@127.0.0.1:9/old?token={SECRET}")
     run(node, "webhook change crm --url http://127.0.0.1:10/token")
-    expect_equal(last_changes(node, "crm")["url"], ("http://127.0.0.1:9/(hidden)", "http://127.0.0.1:10/(hidden)"),
-                 "URL")
+    expect_equal(last_changes(node, "crm"), {"url": ("(old value)", "(new value)")}, "URL")
     run(node, "admin add anna --role viewer")
     run(node, "admin change anna --role operator")
     expect_equal(last_changes(node, "anna")["role"], ("VIEWER", "OPERATOR"), "the role")
