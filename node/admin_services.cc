@@ -13,6 +13,7 @@
 #include "node/admin/maintenance/maintenance_service.h"
 #include "node/admin/maintenance/member_service.h"
 #include "node/admin/maintenance/revocation_service.h"
+#include "node/admin/overview/public_view.h"
 #include "node/admin/services/backup_service.h"
 #include "node/admin/services/block_service.h"
 #include "node/admin/services/debug_service.h"
@@ -105,7 +106,9 @@ absl::Status AdminServices::Bind() {
         bind("ready_address", *settings_.ready_address, MakeMonitorPages(sources)));
   }
   sources.files = node_.process.console_files;
-  sources.overview_json = [this] { return answers_.load() ? overview_->Json() : ""; };
+  sources.overview_json = [this](bool logged_in) {
+    return answers_.load() ? overview_->Json(logged_in) : "";
+  };
   if (settings_.console)
     HOLDFAST_RETURN_IF_ERROR(BindConsole(sources, node_.certificates.console_tls()));
   if (!settings_.http_address) return absl::OkStatus();
@@ -153,6 +156,7 @@ std::string AdminServices::StatusJson() {
     status.set_version(kVersion);
     status.set_not_ready_reason(std::string(Message(state_.health.Ready())));
   }
+  MakePublic(state_.policy.Current()->settings().reply_rules, &status);
   return AdminJson(status);
 }
 

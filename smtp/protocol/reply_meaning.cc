@@ -9,6 +9,7 @@
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/phrases.h"
 #include "smtp/protocol/reply_subject.h"
+#include "smtp/protocol/reply_summary.h"
 
 namespace holdfast::smtp {
 namespace {
@@ -284,6 +285,9 @@ ReplyMeaning ClassifyReply(const ReplyFacts& reply, ReplyRules rules) {
     meaning.cause = *rules[*rule].cause;
     meaning.scope = TraitsOf(meaning.cause).scope;
     meaning.certain = meaning.cause != ReplyCause::kUnknown;
+  } else if (const std::optional<ReplyCause> summarized = SummarizedCause(reply.text)) {
+    meaning.cause = *summarized;
+    meaning.scope = TraitsOf(meaning.cause).scope;
   } else {
     const ReplyFacts deciding = WithDecidingCodes(reply);
     meaning = MeaningInTable(deciding);

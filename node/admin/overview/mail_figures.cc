@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "node/outbound/bounce/bounce_class.h"
 #include "proto/command.pb.h"
+#include "smtp/protocol/reply_summary.h"
 
 namespace holdfast::node {
 namespace {
@@ -114,7 +115,11 @@ void MailFigures::CountDeferred(const queue::RecipientDeferred& deferred, Seen s
       one, seen);
   entry.hour.Add(deferred.at, one);
   if (!deferred.reply.text.empty() && deferred.at >= entry.deferral.at) {
-    entry.deferral = DeferralOf(deferred.reply, deferred.at);
+    Deferral latest = DeferralOf(deferred.reply, deferred.at);
+    // Mail that was not attempted has only the summary of the reply that is known here.
+    const bool is_summary = deferred.reply.code == 0 && smtp::HasReplySummary(latest.text);
+    if (is_summary && !entry.deferral.text.empty()) latest.text = entry.deferral.text;
+    entry.deferral = std::move(latest);
     if (!deferred.reply.remote.empty() && deferred.at >= entry.last_final) {
       entry.host.assign(deferred.reply.remote, 0, kHostBytesMax);
     }

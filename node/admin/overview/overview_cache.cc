@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "node/admin/core/admin_views.h"
 #include "node/admin/overview/figure_copier.h"
+#include "node/admin/overview/public_view.h"
 #include "node/admin/overview/rejection_series.h"
 #include "node/admin/overview/series_query.h"
 #include "node/http/monitor/admin_json.h"
@@ -201,9 +202,11 @@ absl::Status OverviewCache::Series(const admin::SeriesRequest& request,
   return status;
 }
 
-std::string OverviewCache::Json() {
-  if (const auto seen = Look(kDestinationsDefault, kJsonTimeout); seen.ok())
+std::string OverviewCache::Json(bool logged_in) {
+  if (auto seen = Look(kDestinationsDefault, kJsonTimeout); seen.ok()) {
+    if (!logged_in) MakePublic(parts_.maker.policy.Current()->settings().reply_rules, &*seen);
     return AdminJson(*seen);
+  }
   admin::OverviewResponse response;
   SetTimestamp(clock_.Now(), response.mutable_at());
   response.set_headline("The queue is being read.");

@@ -52,8 +52,8 @@ class OverviewCache {
   // `destinations_max`: 0 is kDestinationsDefault.
   absl::StatusOr<admin::OverviewResponse> Look(uint32_t destinations_max, absl::Duration timeout);
   absl::Status Series(const admin::SeriesRequest& request, admin::SeriesResponse* response) const;
-  // Look() as JSON, of mood MOOD_UNSET if that fails.
-  std::string Json();
+  // Look() as JSON, of mood MOOD_UNSET if that fails. Unless `logged_in`, see MakePublic().
+  std::string Json(bool logged_in);
   // The registry must not be read after this object is destroyed.
   void AddMetrics(MetricRegistry& registry);
 

@@ -11,6 +11,7 @@
 #include "node/outbound/bounce/own_mail.h"
 #include "queue/dsn/text_lines.h"
 #include "queue/state/rows.h"
+#include "smtp/protocol/reply_summary.h"
 
 namespace holdfast::node {
 namespace {
@@ -172,8 +173,11 @@ class DigestText {
                     std::string_view event, absl::Time at, std::string_view reason) {
     if (left_ == 0) return;
     --left_;
+    const smtp::ReplyRules rules = in_.survey.options().policy->settings().reply_rules;
+    const std::string shown =
+        audience_.contact.empty() ? std::string(reason) : smtp::PublicReason(reason, rules);
     out_ += format("  {} from <{}> to <{}>\r\n    {} {}: {}\r\n", id.text(), DigestValue(sender),
-                   DigestValue(address), event, OutageTimeText(at), DigestValue(reason));
+                   DigestValue(address), event, OutageTimeText(at), DigestValue(shown));
   }
 
   void AddUnit(const DomainSurvey::Unit& unit, std::string_view event, absl::Time at) {

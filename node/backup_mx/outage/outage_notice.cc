@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "queue/dsn/text_lines.h"
+#include "smtp/protocol/reply_summary.h"
 
 namespace holdfast::node {
 namespace {
@@ -122,7 +123,9 @@ OutageMessage WriteOutageNotice(const OutageNotice& notice, const NoticeAddressi
   if (listed < domains.size()) out += format("  and {} more\r\n", domains.size() - listed);
   if (!notice.detail.empty()) {
     out += "\r\nDetails:\r\n";
-    queue::AppendWrapped(queue::CleanText(notice.detail, /*utf8=*/false), 2, out);
+    // The reply may have answered mail for another contact's domain.
+    const std::string detail = smtp::PublicReason(notice.detail);
+    queue::AppendWrapped(queue::CleanText(detail, /*utf8=*/false), 2, out);
   }
   return message;
 }

@@ -14,18 +14,18 @@ OutageNotice DownNotice(std::string detail = "") {
   return {OutageNotice::Kind::kDown, at, at - absl::Minutes(15), {}, std::move(detail)};
 }
 
-TEST(OutageNoticeTest, ListsABoundedNumberOfDomainsAndKeepsARemotesWordsInTheBody) {
+TEST(OutageNoticeTest, ListsABoundedNumberOfDomainsAndKeepsTheDetailInTheBody) {
   std::vector<NoticeDomain> domains;
   for (int i = 0; i < 2000; ++i) domains.push_back({format("d{}.test", i), 7, std::nullopt});
   const OutageMessage message =
-      WriteOutageNotice(DownNotice("421 no\r\n.\r\nBcc: <x@y.test>"),
+      WriteOutageNotice(DownNotice("no\r\n.\r\nBcc: 499 <x@y.test>"),
                         {"[mail.test]", "admin@else.test", "relay.test", ""}, domains);
   const std::string header = message.bytes.substr(0, message.bytes.find("\r\n\r\n") + 4);
   EXPECT_NE(header.find("Subject: Mail server down: mail for 2000 domains"), std::string::npos);
   EXPECT_NE(header.find("Auto-Submitted: auto-generated\r\n"), std::string::npos);
   EXPECT_NE(message.bytes.find("  d99.test: 7 queued messages\r\n  and 1900 more\r\n"),
             std::string::npos);
-  EXPECT_TRUE(message.bytes.ends_with("  421 no . Bcc: <x@y.test>\r\n"));
+  EXPECT_TRUE(message.bytes.ends_with("  no . Bcc: 499 (cause: other)\r\n"));
 }
 
 TEST(OutageNoticeTest, EachContactHasItsOwnQueueId) {

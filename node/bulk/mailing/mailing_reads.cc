@@ -15,6 +15,7 @@
 #include "node/replication/control/pauses.h"
 #include "node/security/auth/users.h"
 #include "queue/state/subqueue_rows.h"
+#include "smtp/protocol/reply_summary.h"
 
 namespace holdfast::node {
 namespace {
@@ -75,7 +76,9 @@ absl::Status VisitMailings(
   return absl::OkStatus();
 }
 
+// `for_user`: the reader is no administrator, and other users' mail may have caused a pause.
 admin::Mailing DetailsOfMailing(const MailingParts& parts, const queue::MailingStatus& status,
+                                bool for_user,
                                 const std::optional<MailingOutlook>& outlook = std::nullopt) {
   const command::Envelope& envelope = status.definition.envelope();
   const absl::Time now = parts.clock.Now();
@@ -88,7 +91,7 @@ admin::Mailing DetailsOfMailing(const MailingParts& parts, const queue::MailingS
                                     DurationText(stream->message_rate->per));
   }
   if (const std::shared_ptr<const Pauses> pauses = ReadPauses(*parts.records.Current())) {
-    restraints.pause_of = [pauses, now, &envelope](const std::string& destination) -> std::string {
+    restraints.pause_of = [&, pauses](const std::string& destination) -> std::string {
       std::vector<const Pause*> found = pauses->OfMailer(
           {envelope.sender(), envelope.auth_user(), queue::SubqueueOf(envelope)}, destination);
       found.push_back(pauses->HoldingAt(PausedKind::kDestination, destination, now));
@@ -98,7 +101,8 @@ admin::Mailing DetailsOfMailing(const MailingParts& parts, const queue::MailingS
                       pause->is_tested() ? "a trial succeeds"
                                          : absl::FormatTime("%Y-%m-%d %H:%M:%SZ", pause->until,
                                                             absl::UTCTimeZone()),
-                      pause->reason);
+                      for_user ? smtp::PublicReason(pause->reason, policy->settings().reply_rules)
+                               : pause->reason);
       }
       return "";
     };
@@ -138,7 +142,8 @@ absl::Status Mailings::Get(const MailingCaller& caller, const admin::GetMailingR
       const queue::MailingStatus status,
       FindCurrentMailing(*store_, caller, id, response->mutable_late_groups()));
   admin::Mailing& mailing = *response->mutable_mailing();
-  mailing = DetailsOfMailing(*parts_, store_->WithCampaignPause(status));
+  const bool for_user = caller.user.has_value();
+  mailing = DetailsOfMailing(*parts_, store_->WithCampaignPause(status), for_user);
   const bool is_sending = mailing.state() == "sending" && mailing.counts().waiting() > 0;
   if (is_sending && std::cmp_equal(response->late_groups_size(), parts_->queue_groups)) {
     mailing.clear_waiting_reasons();
@@ -147,7 +152,7 @@ absl::Status Mailings::Get(const MailingCaller& caller, const admin::GetMailingR
         "overview`");
   } else if (is_sending && !request.id().empty() && parts_->estimate) {
     if (const std::optional<MailingOutlook> outlook = parts_->estimate(status)) {
-      mailing = DetailsOfMailing(*parts_, store_->WithCampaignPause(status), outlook);
+      mailing = DetailsOfMailing(*parts_, store_->WithCampaignPause(status), for_user, outlook);
       *mailing.mutable_estimate() = outlook->estimate;
     }
   }
@@ -229,7 +234,7 @@ void Mailings::Recent(google::protobuf::RepeatedPtrField<admin::Mailing>* mailin
   for (const std::string& key : first.keys()) {
     const absl::StatusOr<queue::MailingStatus> status =
         queue::ReadMailingStatus(rows.all(), GreatestMailingKeys::IdIn(key));
-    if (status.ok()) *mailings->Add() = DetailsOfMailing(*parts_, *status);
+    if (status.ok()) *mailings->Add() = DetailsOfMailing(*parts_, *status, /*for_user=*/false);
   }
 }
 

@@ -76,7 +76,11 @@ PageAnswer Later(absl::Duration wait) {
 }  // namespace
 
 PageAnswer DashboardAuth::Ask(const PageVisit& visit) const {
-  if (IsLocal(visit)) return {};
+  PageAnswer answer = LogIn(visit);
+  return answer.logged_in || !IsLocal(visit) ? answer : PageAnswer();
+}
+
+PageAnswer DashboardAuth::LogIn(const PageVisit& visit) const {
   if (!parts_.policy.known()) {
     return {PageAccess::kBroken, "This node is starting and has not received the policy yet\n", {}};
   }
@@ -111,7 +115,7 @@ PageAnswer DashboardAuth::Ask(const PageVisit& visit) const {
     return ask;
   }
   parts_.guard.Forgive(one, now);
-  return {};
+  return {PageAccess::kOpen, "", {}, /*logged_in=*/true};
 }
 
 }  // namespace holdfast::node

@@ -1,5 +1,5 @@
 // node/http/monitor/dashboard_auth.h
-// DashboardAuth decides who may see the dashboard's data: local clients, and remote clients that
+// DashboardAuth decides who may see the dashboard's data: local clients, and clients that
 // authenticate with the policy's `page_login`. Failed logins are throttled like SMTP AUTH failures.
 //
 // Threads:  thread-safe.
@@ -29,6 +29,8 @@ class DashboardAuth {
   PageAnswer Ask(const PageVisit& visit) const;
 
  private:
+  PageAnswer LogIn(const PageVisit& visit) const;
+
   const Parts parts_;
 };
 

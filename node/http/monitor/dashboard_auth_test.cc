@@ -62,6 +62,12 @@ TEST_F(DashboardAuthTest, PeopleAtTheMachineNeedNone) {
   PageVisit visit = Visit("192.0.2.7");
   visit.host = "127.0.0.1:7080";
   EXPECT_EQ(auth_.Ask(visit).access, PageAccess::kOpen);
+  EXPECT_FALSE(auth_.Ask(visit).logged_in);
+  visit.authorization = "Basic b3BzOmh1c2g6IG5vdw==";
+  EXPECT_TRUE(auth_.Ask(visit).logged_in);
+  visit.authorization = "Basic b3BzOmd1ZXNz";
+  EXPECT_EQ(auth_.Ask(visit).access, PageAccess::kOpen);
+  EXPECT_FALSE(auth_.Ask(visit).logged_in);
   visit.proxied = true;
   EXPECT_EQ(auth_.Ask(visit).access, PageAccess::kLogIn);
 }

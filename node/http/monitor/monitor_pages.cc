@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string_view>
 #include <utility>
+#include <variant>
 
 #include "base/status.h"
 
@@ -30,36 +31,39 @@ ApiResponse WithPageFields(ApiResponse response, const ApiRequest& request) {
   return response;
 }
 
+// A response, or the route that answers on the worker.
+using PageOrRoute = std::variant<ApiResponse, const ApiRoute*>;
+
 class ReadOnlyPages final : public HttpService {
  public:
-  using Get = std::function<std::optional<ApiResponse>(const HttpHead&, const ApiRequest&)>;
-  // If `get` returns nothing, `on_worker` answers.
-  explicit ReadOnlyPages(Get get, std::function<ApiResponse()> on_worker = nullptr)
-      : get_(std::move(get)) {
-    worker_route_.handler = [page = std::move(on_worker)](const ApiRequest& request) {
-      return WithPageFields(page(), request);
-    };
-  }
+  using Get = std::function<PageOrRoute(const HttpHead&, const ApiRequest&)>;
+  explicit ReadOnlyPages(Get get) : get_(std::move(get)) {}
 
   std::optional<ApiResponse> Admit(const HttpHead& head, ApiRequest* request,
                                    const ApiRoute** route) const override {
-    std::optional<ApiResponse> response =
+    PageOrRoute page =
         request->method == "GET"
             ? get_(head, *request)
             : WithField(TextPage(405, "only GET and HEAD are allowed\n"), "Allow", "GET, HEAD");
-    if (response) return WithPageFields(*std::move(response), *request);
-    if (head.body_bytes.value_or(0) > worker_route_.body_bytes_max)
-      return BodyTooLarge(worker_route_);
-    *route = &worker_route_;
+    if (auto* const response = std::get_if<ApiResponse>(&page))
+      return WithPageFields(std::move(*response), *request);
+    const ApiRoute* const on_worker = std::get<const ApiRoute*>(page);
+    if (head.body_bytes.value_or(0) > on_worker->body_bytes_max) return BodyTooLarge(*on_worker);
+    *route = on_worker;
     return std::nullopt;
   }
 
  private:
   const Get get_;
-  ApiRoute worker_route_;
 };
 
-std::optional<ApiResponse> RefuseOverview(const HttpSources& sources, const PageVisit& visit) {
+struct OverviewRoutes {
+  ApiRoute anonymous;
+  ApiRoute logged_in;
+};
+
+PageOrRoute AdmitToOverview(const HttpSources& sources, const OverviewRoutes& routes,
+                            const PageVisit& visit) {
   PageAnswer answer;
   if (sources.may_view) {
     answer = sources.may_view(visit);
@@ -81,15 +85,23 @@ std::optional<ApiResponse> RefuseOverview(const HttpSources& sources, const Page
     case PageAccess::kBroken:
       return TextPage(503, answer.text);
   }
-  return std::nullopt;
+  return answer.logged_in ? &routes.logged_in : &routes.anonymous;
 }
 
-ApiResponse OverviewPage(const HttpSources& sources) {
-  std::string json = sources.overview_json();
+ApiResponse OverviewPage(const HttpSources& sources, bool logged_in) {
+  std::string json = sources.overview_json(logged_in);
   if (!json.empty()) return ApiResponse::Json(200, std::move(json));
   const absl::Status ready = sources.ready();
   return TextPage(503,
                   format("This node is starting{}{}\n", ready.ok() ? "" : ": ", Message(ready)));
+}
+
+ApiRoute OverviewRoute(const HttpSources& sources, bool logged_in) {
+  ApiRoute route;
+  route.handler = [sources, logged_in](const ApiRequest& request) {
+    return WithPageFields(OverviewPage(sources, logged_in), request);
+  };
+  return route;
 }
 
 ApiResponse ReadyPage(const absl::Status& ready, bool caught_up) {
@@ -111,8 +123,8 @@ ApiResponse FilePage(const ConsoleFile& file) {
   return response;
 }
 
-std::optional<ApiResponse> MonitorPage(const HttpSources& sources, const HttpHead& head,
-                                       const ApiRequest& request) {
+PageOrRoute MonitorPage(const HttpSources& sources, const OverviewRoutes& routes,
+                        const HttpHead& head, const ApiRequest& request) {
   const std::string& path = request.path;
   if (path == "/healthz") return TextPage(200, "ok\n");
   if (path == "/readyz") return ReadyPage(sources.ready(), /*caught_up=*/true);
@@ -124,7 +136,7 @@ std::optional<ApiResponse> MonitorPage(const HttpSources& sources, const HttpHea
     return ApiResponse::Json(200, sources.status_json());
   }
   if (!sources.overview_json) return TextPage(404, "not found; try /healthz or /readyz\n");
-  if (path == "/overview.json") return RefuseOverview(sources, VisitOf(head, request));
+  if (path == "/overview.json") return AdmitToOverview(sources, routes, VisitOf(head, request));
   for (const ConsoleFile& file : sources.files) {
     if (path == format("/{}", file.path == "index.html" ? "" : file.path)) return FilePage(file);
   }
@@ -148,9 +160,10 @@ std::string ChallengeTokenOf(std::string_view path) {
 }  // namespace
 
 std::unique_ptr<HttpService> MakeMonitorPages(HttpSources sources) {
-  auto overview = std::bind_front(OverviewPage, sources);
-  return std::make_unique<ReadOnlyPages>(std::bind_front(MonitorPage, std::move(sources)),
-                                         std::move(overview));
+  OverviewRoutes routes{OverviewRoute(sources, /*logged_in=*/false),
+                        OverviewRoute(sources, /*logged_in=*/true)};
+  return std::make_unique<ReadOnlyPages>(
+      std::bind_front(MonitorPage, std::move(sources), std::move(routes)));
 }
 
 std::unique_ptr<HttpService> MakeChallengePages(std::function<bool()> has_started,

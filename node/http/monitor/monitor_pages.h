@@ -34,7 +34,7 @@ struct HttpSources {
   std::function<std::string()> metrics_text;
   std::function<std::string()> status_json;
   // The dashboard's data: AdminJson() of an OverviewResponse, or empty while the node is starting.
-  std::function<std::string()> overview_json;
+  std::function<std::string(bool logged_in)> overview_json;
   // Who may see that. Default: clients on this machine.
   std::function<PageAnswer(const PageVisit&)> may_view;
   std::span<const ConsoleFile> files;

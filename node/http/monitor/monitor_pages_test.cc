@@ -76,7 +76,7 @@ class MonitorPagesTest : public ::testing::Test {
     if (all) {
       sources.metrics_text = [] { return std::string("up 1\n"); };
       sources.status_json = [] { return std::string("{\"ready\":true}"); };
-      sources.overview_json = [this] { return overview_; };
+      sources.overview_json = [this](bool logged_in) { return logged_in ? "all" : overview_; };
       sources.may_view = may_look_;
       sources.files = kFiles;
     }
@@ -162,7 +162,9 @@ TEST_F(MonitorPagesTest, ServesThePageWithAllThatItNeeds) {
 TEST_F(MonitorPagesTest, AHealthCheckIsAnsweredWhileTheOverviewWaits) {
   HttpSources sources;
   sources.ready = [] { return absl::OkStatus(); };
-  sources.overview_json = [this] { return BodyOf(Ask("GET /healthz HTTP/1.1\r\nHost: x\r\n")); };
+  sources.overview_json = [this](bool) {
+    return BodyOf(Ask("GET /healthz HTTP/1.1\r\nHost: x\r\n"));
+  };
   Serve(MakeMonitorPages(sources), {});
   EXPECT_EQ(BodyOf(Ask("GET /overview.json HTTP/1.1\r\nHost: localhost\r\n")), "ok\n");
 }
@@ -193,7 +195,7 @@ TEST_F(MonitorPagesTest, FiguresOfTheFirstScreenAreForThisMachine) {
 
 TEST_F(MonitorPagesTest, AsksWhoMayView) {
   may_look_ = [](const PageVisit& visit) -> PageAnswer {
-    if (visit.authorization == "Basic cGFnZTpodXNo") return {};
+    if (visit.authorization == "Basic cGFnZTpodXNo") return {PageAccess::kOpen, "", {}, true};
     if (visit.forwarded_for == "192.0.2.7")
       return {PageAccess::kLater, "later\n", absl::Seconds(61)};
     return {PageAccess::kLogIn, "log in\n", {}};
@@ -205,7 +207,7 @@ TEST_F(MonitorPagesTest, AsksWhoMayView) {
   EXPECT_NE(asked.find("WWW-Authenticate: Basic realm=\"Holdfast\", charset=\"UTF-8\"\r\n"),
             std::string::npos);
   EXPECT_EQ(BodyOf(asked), "log in\n");
-  EXPECT_EQ(BodyOf(Ask(overview + "Authorization: Basic cGFnZTpodXNo\r\n")), overview_);
+  EXPECT_EQ(BodyOf(Ask(overview + "Authorization: Basic cGFnZTpodXNo\r\n")), "all");
   const std::string later =
       Ask(overview + "X-Forwarded-For: 198.51.100.1\r\nX-Forwarded-For: 10.0.0.1, 192.0.2.7\r\n");
   EXPECT_EQ(later.substr(0, 13), "HTTP/1.1 429 ");

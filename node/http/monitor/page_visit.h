@@ -1,6 +1,6 @@
 // node/http/monitor/page_visit.h
-// PageVisit describes the client of a request for the dashboard's data. The data contains mail
-// addresses: local clients may see it, and others must authenticate.
+// PageVisit describes the client of a request for the dashboard's data. Local clients may see it
+// without mail addresses and receivers' words. Others must authenticate, and then see all of it.
 //
 // A proxy on this machine makes remote clients look local, so any sign of a proxy marks a request
 // as remote. A foreign web page can point its own name at this machine (DNS rebinding), so the
@@ -42,7 +42,8 @@ struct PageAnswer {
   PageAccess access = PageAccess::kOpen;
   // Why access is denied, and how to get it. Lines that begin with two spaces are commands.
   std::string text;
-  absl::Duration wait;  // With kLater: how long the client is blocked.
+  absl::Duration wait;     // With kLater: how long the client is blocked.
+  bool logged_in = false;  // With kOpen: the client has authenticated.
 };
 
 PageVisit VisitOf(const HttpHead& head, const ApiRequest& request);

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <vector>
 
 namespace holdfast::node {
 namespace {
@@ -46,6 +47,36 @@ TEST(AttemptFindingTest, TellsAHostThatHasTooMuchFromOneThatIsAway) {
   EXPECT_TRUE(Finding(report).begun);
   report.begun = false;
   EXPECT_FALSE(Finding(report).begun);
+}
+
+TEST(AttemptFindingTest, ASkippedAttemptQuotesOnlyTheRecipientsOwnReply) {
+  const std::string summary = "421 4.7.28 (cause: rate)";
+  const std::string with_own = summary + "; the last reply to this message was: 421 <ben@b>: wait";
+  std::vector<AttemptRecipient> recipients(2);
+  recipients[1].index = 1;
+  queue::rows::UnitRow unit;
+  unit.add_recipients();
+  queue::rows::RecipientRow& ben = *unit.add_recipients();
+  ben.set_recipient(1);
+  ben.set_code(421);
+  ben.set_text("<ben@b>: wait");
+  for (int skips = 0; skips < 2; ++skips) {
+    AttemptReport report = ReportWithoutAttempt(2, "421 4.7.28 <ann@a>: too many messages", {});
+    AddOwnReplies(recipients, unit, &report);
+    EXPECT_EQ(report.outcomes[0].answer.lines.at(0), summary);
+    EXPECT_EQ(report.outcomes[1].answer.lines.at(0), with_own);
+    ben.set_code(0);
+    ben.set_text(with_own);
+  }
+}
+
+TEST(AttemptFindingTest, ASkippedAttemptKeepsTheWordsOfOurOwnFailure) {
+  AttemptReport report;
+  report.destination_failed = true;
+  report.outcomes = {Outcome(smtp::OutcomeClass::kTemporary, smtp::Phase::kConnect,
+                             smtp::About::kSession, "Connection refused")};
+  EXPECT_EQ(ReportWithoutAttempt(1, Finding(report).text, {}).outcomes[0].answer.lines.at(0),
+            "4.7.28 Connection refused");
 }
 
 }  // namespace

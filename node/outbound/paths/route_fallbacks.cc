@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "node/inbound/streams/provider_fields.h"
+#include "node/outbound/delivery/attempt_finding.h"
 #include "node/outbound/delivery/failure_classes.h"
 #include "node/outbound/limits/destination_limits.h"
 #include "node/outbound/outcomes/mail_path.h"
@@ -156,7 +157,7 @@ void RouteFallbacks::Observe(const AttemptTask& task, AttemptFacts* facts) {
     facts->fallback_wait = absl::Microseconds(1);
     if (task.tests_first_hop && failure == nullptr && has_delivered) working_.insert(name);
   } else if (failure != nullptr) {
-    facts->fallback_wait = Suspect(task, route, failure->answer.ToString(),
+    facts->fallback_wait = Suspect(task, route, SharedFailureText(failure->answer),
                                    /*needs_message=*/failure->phase >= smtp::Phase::kMail);
     // Other mail has passed since its last try, so the failure is this message's own.
     if (task.last_rule == RuleName(OutcomeRule::kFallback) &&

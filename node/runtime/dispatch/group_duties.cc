@@ -507,7 +507,10 @@ void GroupDuties::Launch(std::shared_ptr<AttemptTask> task, const queue::UnitKey
 // The destination rests, and this unit has no time left to wait for its recovery.
 void GroupDuties::FailWithoutAttempt(const std::shared_ptr<AttemptTask>& task,
                                      const std::string& why) {
-  AttemptReport report = ReportWithoutAttempt(task->recipients.size(), why, parts_.clock.Now());
+  AttemptReport report = ReportWithoutAttempt(task->recipients.size(), why, parts_.clock.Now(),
+                                              task->policy->settings().reply_rules);
+  if (const UnitViews::View view = Show({*queue::QueueId::Parse(task->queue_id), task->unit}))
+    AddOwnReplies(task->recipients, view->units[task->unit].row, &report);
   for (smtp::RecipientOutcome& one : report.outcomes) {
     if (task->throttling() != nullptr) one.answer.enhanced = {4, 4, 5};  // Congestion.
   }

@@ -51,6 +51,10 @@ def who_may_look(cluster: cluster_module.Cluster, key_file: pathlib.Path) -> str
                lambda: f"each node wants a login: {[ask(node) for node in cluster.nodes]}")
     code, answer = ask(third, "ops:hush", "192.0.2.2")
     expect(code == 200, f"with the login: {code} {answer}")
+    first.cli("destination", "pause", "far.test", "--for", "1h", "--reason", "asked by jane@far.test")
+    for login, shown in (("ops:hush", "by jane@far.test"), ("", "by [hidden]@far.test")):
+        wait_until(lambda login=login, shown=shown: shown in ask(first, login, client="")[1], SECONDS, shown)
+    first.cli("destination", "resume", "far.test")
     for _ in range(5):
         expect_equal(ask(second, "ops:guess")[0], 401, "with a guess")
     expect_equal(ask(second, "ops:hush")[0], 429, "after five guesses")

@@ -47,9 +47,9 @@ def total(nodes: list[harness.Node], name: str, *labels: str) -> float:
                if one and one[1] == name and all(label in (one[2] or "") for label in labels))
 
 
-def all_is_named(overview: dict[str, Any]) -> bool:
+def all_is_named(overview: dict[str, Any], reply: str = "[TSS04]") -> bool:
     told = concerns(overview)
-    return "[TSS04]" in told.get(STUCK, "") and "Yahoo" in told[STUCK] and "refused" in told.get(AWAY, "").lower() \
+    return reply in told.get(STUCK, "") and "Yahoo" in told[STUCK] and "refused" in told.get(AWAY, "").lower() \
         and "asked their postmaster" in told.get(PAUSED, "") and FINE not in told
 
 
@@ -98,7 +98,8 @@ def stuck_mail_and_tolerance() -> None:
             check_metrics(cluster)
             page = json.loads(first.http("/overview.json")[1])
             expect("headline" in page, f"{page}")
-            wait_until(lambda: all_is_named(json.loads(third.http("/overview.json")[1])), SECONDS, "the same by HTTP")
+            wait_until(lambda: all_is_named(json.loads(third.http("/overview.json")[1]), "421 4.7.0 (cause: "),
+                       SECONDS, "the same by HTTP, without the receiver's words")
 
             third.kill()
             said = "2 of 3 nodes accept mail. Another failure would lose quorum."

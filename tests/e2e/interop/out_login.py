@@ -47,7 +47,7 @@ def set_password(node: harness.Node, password: str) -> None:
 
 
 def warnings(node: harness.Node) -> list[str]:
-    return (node.status() or {}).get("warnings", [])
+    return node.cli_json("status").get("warnings", [])
 
 
 @contextlib.contextmanager
