@@ -36,6 +36,12 @@ void HideTarget(const command::Recipient& recipient, queue::ReportRecipient* out
   constexpr std::string_view kPlace = "\x01";  // Keeps the alias from the second replacement.
   ReplaceIgnoringCase(target, kPlace, &out->text);
   ReplaceIgnoringCase(target.substr(at + 1), queue::kHiddenDomain, &out->text);
+  // One reply may answer several recipients, and name another target at that domain.
+  const std::string at_domain = "@" + std::string(queue::kHiddenDomain);
+  for (size_t found = 0; (found = out->text.find(at_domain)) != std::string::npos;) {
+    const size_t begin = out->text.find_last_of(" <", found) + 1;
+    out->text.erase(begin, found + 1 - begin);
+  }
   ReplaceIgnoringCase(kPlace, recipient.forwarded_for(), &out->text);
   out->address = recipient.forwarded_for();
   out->is_alias = true;
