@@ -92,6 +92,10 @@ std::vector<LoggedRefusal> RefusalLog::OnDelivery(const LoggedAttempt& delivery)
   return confirmed;
 }
 
+void RefusalLog::NoteSenderWorks(const LoggedAttempt& delivery) {
+  successes_.Add(ScopesOfAttempt(delivery)[2], delivery.started);
+}
+
 bool RefusalLog::SenderWorks(const LoggedAttempt& mail, absl::Time since) const {
   return successes_.Last(ScopesOfAttempt(mail)[2]) > since;
 }

@@ -73,6 +73,8 @@ class RefusalLog {
   LoggedRefusal Add(LoggedRefusal refusal, absl::Time first_refused);
   // Returns the refusals of the same message that now blame their address.
   std::vector<LoggedRefusal> OnDelivery(const LoggedAttempt& delivery);
+  // For SenderWorks(), about mail whose refusals are not logged.
+  void NoteSenderWorks(const LoggedAttempt& delivery);
   // Whether such mail, by its sender and destination, was accepted from its source after `since`.
   bool SenderWorks(const LoggedAttempt& mail, absl::Time since) const;
   void Expire(absl::Time now);

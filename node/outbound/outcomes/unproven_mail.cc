@@ -29,6 +29,13 @@ bool HasSentContent(const AttemptReport& report) {
   });
 }
 
+// A repeat of such forwarded mail would only harm the reputation of a second address.
+bool RefusesContentOrAuthor(const smtp::RecipientOutcome& one) {
+  const smtp::ReplyCause cause = one.answer.meaning.cause;
+  return cause == smtp::ReplyCause::kContent ||
+         (cause == smtp::ReplyCause::kSenderDomain && one.phase > smtp::Phase::kData);
+}
+
 bool HasRule(const AttemptVerdict& verdict, OutcomeRule rule) {
   return std::ranges::count(verdict.recipients, rule, &RecipientRuling::rule) > 0;
 }
@@ -161,8 +168,9 @@ absl::Duration UnprovenMail::NextLook(const PathView& view, absl::Time since) co
 void UnprovenMail::AddFacts(const AttemptTask& task, const queue::rows::UnitRow& unit,
                             AttemptFacts* facts) const {
   const AttemptReport& report = facts->report;
-  const auto is_refused = [](const auto& one) {
-    return one.answer.from_remote && one.answer.code >= 400 && !one.answer.meaning.rule;
+  const auto is_refused = [&task](const auto& one) {
+    return one.answer.from_remote && one.answer.code >= 400 && !one.answer.meaning.rule &&
+           !(task.is_forwarded && RefusesContentOrAuthor(one));
   };
   if (std::ranges::none_of(report.outcomes, is_refused) || ShowsAcceptance(task, report)) return;
   const PathView view = evidence_.ViewOf(task);
@@ -186,8 +194,9 @@ void UnprovenMail::AddFacts(const AttemptTask& task, const queue::rows::UnitRow&
   const bool may_have_witness =
       !view.Others().empty() || (view.has_peers && !view.path.addresses.empty());
   const bool waits = !is_proven && !facts->is_confirmed &&
-                     (suspicion ? is_smarthost || !is_overdue
-                                : !is_overdue && !has_waited && (is_smarthost || may_have_witness));
+                     (suspicion || (is_smarthost && task.is_forwarded)
+                          ? is_smarthost || !is_overdue
+                          : !is_overdue && !has_waited && (is_smarthost || may_have_witness));
   unproven.moves = pause != nullptr && !pause->mail.stops_mail() &&
                    !report.HasOutcome(smtp::OutcomeClass::kInDoubt);
   bool is_any = false;
@@ -243,7 +252,7 @@ void UnprovenMail::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
   if (view.kind < HopKind::kMx) return Put(task, std::nullopt);
   const Waiting* const last = Find(task, view);
   const Waiting* const before = last != nullptr && !last->is_suspected ? last : nullptr;
-  if (facts.is_confirmed && HasRule(verdict, OutcomeRule::kPermanent) &&
+  if (facts.is_confirmed && !task.is_forwarded && HasRule(verdict, OutcomeRule::kPermanent) &&
       !std::ranges::all_of(report.outcomes, IsConclusive))
     evidence_.OnConfirmed(view, task);
   const Pause* const pause = view.LastPause();
@@ -331,7 +340,7 @@ UnprovenMail::Step UnprovenMail::AskWitness(const PathView& view, const Waiting&
     return is_overdue || (is_quiet && !evidence_.Suspicion(view)) ? Step::kReplay : Step::kWait;
   }
   // A delivery after the repair of the relay says nothing about this source.
-  if (!is_overdue && !mail.has_met_fault && !evidence_.TakeTurn(view, task))
+  if (!is_overdue && !mail.has_met_fault && !task.is_forwarded && !evidence_.TakeTurn(view, task))
     return Step::kWaitForTurn;
   SendFrom(other, view, task);
   return Step::kAttempt;
@@ -353,7 +362,7 @@ UnprovenMail::Step UnprovenMail::StepAtReceiver(const PathView& view, Waiting& m
   if (view.now < mail.since + view.settle() && !evidence_.IsMoving(view)) return Step::kWait;
   if (!mail.is_confirmed || (mail.has_met_fault && !mail.is_repeated))
     return AskWitness(view, mail, task);
-  evidence_.OnConfirmed(view, task);
+  if (!task.is_forwarded) evidence_.OnConfirmed(view, task);
   return Step::kReplay;
 }
 

@@ -11,6 +11,9 @@
 // An unknown recipient that another source has just delivered to always needs that repeat. Content
 // that the rule suspected_fault defers waits in the same way, so that it is sent only twice.
 //
+// Forwarded mail waits too, unless its content is refused, but it is no evidence about the path.
+// It begins no pause, so at a smarthost it is repeated every hour until other mail is delivered.
+//
 // Threads:  owned by the apply context.
 // Lifetime: everything given outlives it.
 // Limits:   the replies of kRecipientsMax recipients are kept; other mail has its regular retry.

@@ -99,10 +99,22 @@ struct WideRefusals::Case {
     if (hosted && IsUnrecognized(one)) return path.addresses.size() > 1;
     if (!SuggestsWiderFault(one, configured)) return false;
     if (hosted) return IsConfigurationFault(one.answer.meaning, /*passed_spf=*/false);
+    // The SPF record of the SRS domain may lack this node.
+    if (task.is_forwarded && IsAboutSender(cause))
+      return cause == ReplyCause::kSpf && HasSrsSender();
     // Anybody can forge the sender of incoming mail.
     if (IsAboutSender(cause)) return task.vouched != MailTrust::kNobody;
     // SourceSelector backs off an address that is deferred.
     return one.answer.code >= 500 || cause == ReplyCause::kRelaying || !task.stream;
+  }
+  bool HasSrsSender() const {
+    const std::optional<ForwardingSettings>& forwarding = policy->settings().forwarding;
+    return forwarding && task.transaction.reverse_path.ends_with("@" + forwarding->domain);
+  }
+  // No pause moves or keeps forwarded mail, so it does both for itself where that sends no content.
+  bool StandsInForPause(const smtp::RecipientOutcome& one) const {
+    return task.is_forwarded && one.phase <= smtp::Phase::kData && one.answer.meaning.certain &&
+           IsWide(one);
   }
   const RouteSettings& Route() const {
     return task.policy->RouteFor(task.destination, task.mailer.sender);
@@ -150,6 +162,7 @@ int WideRefusals::Case::AddressesToTry(const smtp::RecipientOutcome& one) const 
   if (cause == ReplyCause::kRelaying) return path.pooled ? kPoolAddressesPerMessageMax : INT_MAX;
   if (hosted) return kNodesPerMessageMax;
   if (one.about != smtp::About::kAddress) return 0;
+  if (StandsInForPause(one)) return INT_MAX;
   // Content that fails authentication is sent only twice.
   if (IsAboutSender(cause) && one.phase > smtp::Phase::kData) return kNodesPerMessageMax;
   if (path.pooled) return kPoolAddressesPerMessageMax;
@@ -207,13 +220,12 @@ std::optional<WideFacts> WideRefusals::Observe(const AttemptTask& task,
     return std::nullopt;
   }
   const Case of = CaseOf(task, report);
-  // Forwarded mail neither moves nor begins a pause, but it waits for the end of one.
-  for (size_t i = 0; i < report.outcomes.size() && !task.is_forwarded; ++i) {
+  for (size_t i = 0; i < report.outcomes.size(); ++i) {
     if (of.IsWide(report.outcomes[i])) return ObserveRefusal(of, i);
   }
   for (size_t i = 0; i < report.outcomes.size() && !of.hosted; ++i) {
     const smtp::RecipientOutcome& one = report.outcomes[i];
-    if (IsUnrecognized(one) && !task.is_forwarded) return ObserveRefusal(of, i);
+    if (IsUnrecognized(one)) return ObserveRefusal(of, i);
     const auto is_same = [&](const Pause& pause) {
       return pause.Holds(of.now) && pause.mail.stops_mail() &&
              one.answer.meaning.cause == pause.test->cause &&
@@ -245,8 +257,9 @@ void WideRefusals::OnDelivery(const AttemptTask& task, const AttemptReport& repo
     if (report.outcomes[i].outcome != OutcomeClass::kDelivered) continue;
     successes_.Add({.mailbox = task.recipients[i].recipient.mailbox}, report.started);
   }
-  if (log_.empty() || !ShowsAcceptance(task, report)) return;
+  if ((log_.empty() && !task.is_forwarded) || !ShowsAcceptance(task, report)) return;
   const Case of = CaseOf(task, report);
+  if (task.is_forwarded) log_.NoteSenderWorks(of.Attempt());
   for (const LoggedRefusal& confirmed : log_.OnDelivery(of.Attempt()))
     FollowEvidence(of, confirmed);
   if (env_.clock.SinceBoot() < next_expiry_) return;
@@ -291,16 +304,30 @@ std::optional<WideFacts> WideRefusals::ObserveRefusal(const Case& of, size_t pos
   }
   absl::Time first = was_settled ? of.task.accepted : of.now;
   if (history.first_refused_us() != 0) first = absl::FromUnixMicros(history.first_refused_us());
-  const LoggedRefusal refusal = log_.Add(Describe(of, position, history), first);
-  facts.is_paused = FollowEvidence(of, refusal);
+  const bool sender_works = Weigh(of, position, first, &facts);
   const bool on_probation = of.HasPause(
       [&](const Pause& pause) { return pause.test->cause == cause && of.IsOnProbation(pause); });
-  facts.is_narrowed = refusal.is_narrowed;
   if (!is_wide && !facts.moves && !facts.is_paused && !on_probation) return std::nullopt;
-  facts.is_suspected = on_probation || (!refusal.sender_works &&
-                                        of.now < std::max(first, of.LastEnd()) + kDeferralMax);
+  const bool is_recent = of.now < std::max(first, of.LastEnd()) + kDeferralMax;
+  facts.is_suspected = on_probation || (!sender_works && (is_recent || of.StandsInForPause(one)));
   facts.ran_out_of_addresses = !was_settled && history.settled();
   return facts;
+}
+
+bool WideRefusals::Weigh(const Case& of, size_t position, absl::Time first_refused,
+                         WideFacts* facts) {
+  if (of.task.is_forwarded) {
+    facts->is_paused = of.HasPause([&](const Pause& pause) {
+      return pause.Holds(of.now) && pause.test->cause == facts->cause &&
+             (pause.mail.stops_mail() || pause.mail.source == of.path.used);
+    });
+    return !of.IsWide(of.report.outcomes[position]) ||
+           log_.SenderWorks(of.Attempt(), first_refused);
+  }
+  const LoggedRefusal refusal = log_.Add(Describe(of, position, facts->history), first_refused);
+  facts->is_paused = FollowEvidence(of, refusal);
+  facts->is_narrowed = refusal.is_narrowed;
+  return refusal.sender_works;
 }
 
 absl::Time WideRefusals::SuspectedUntil(const AttemptTask& task, absl::Time last_attempt) const {

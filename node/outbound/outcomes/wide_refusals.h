@@ -4,6 +4,9 @@
 // finds the source addresses that are left to try, and begins a pause when there are enough such
 // refusals (refusal_log.h). For hosted domains it pauses only addresses.
 //
+// Forwarded mail moves and waits in the same way, but anybody can choose its content, so its
+// refusals are not logged and begin no pause.
+//
 // Below feature level 4 it only logs configuration faults, and DestinationAutoPause applies.
 //
 // Threads:  owned by the apply context.
@@ -55,6 +58,8 @@ class WideRefusals {
   Case CaseOf(const AttemptTask& task, const AttemptReport& report) const;
   void RecordFault(const Case& of, const smtp::Answer& answer);
   std::optional<WideFacts> ObserveRefusal(const Case& of, size_t position);
+  // Sets `is_paused` and `is_narrowed`, and returns whether the sender's other mail is accepted.
+  bool Weigh(const Case& of, size_t position, absl::Time first_refused, WideFacts* facts);
   // Notes the failure of the attempt's address, and decides whether the mail moves.
   static void Move(const Case& of, int addresses_max, WideFacts* facts);
   LoggedRefusal Describe(const Case& of, size_t position,

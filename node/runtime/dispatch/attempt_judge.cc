@@ -28,8 +28,7 @@ AttemptJudge::AttemptJudge(const Parts& parts)
 
 std::optional<AttemptReport> AttemptJudge::Prepare(AttemptTask& task,
                                                    const queue::MessageView& message) {
-  if (task.tests_first_hop || task.is_forwarded || trials_.IsTrial(task.attempt_id))
-    return std::nullopt;
+  if (task.tests_first_hop || trials_.IsTrial(task.attempt_id)) return std::nullopt;
   const queue::rows::UnitRow& unit = message.units[task.unit].row;
   const auto is_suspected = [](const queue::rows::RecipientRow& row) {
     return row.rule() == RuleName(OutcomeRule::kSuspectedFault);
@@ -69,8 +68,10 @@ AttemptFacts AttemptJudge::Observe(const AttemptTask& task, const AttemptReport&
                                                 &task.mailer, report.ended)) {
     parts_.fallbacks.OnPaused(*pause, task.destination, task.mailer.sender);
   }
-  // Unless the host could not be reached, a failure of forwarded mail may be due to its content.
+  // A later failure of forwarded mail may be due to its content.
+  const auto is_before_content = [](const auto& one) { return one.phase <= smtp::Phase::kData; };
   if (!task.is_forwarded || report.destination_failed ||
+      std::ranges::all_of(report.outcomes, is_before_content) ||
       report.HasOutcome(smtp::OutcomeClass::kDelivered))
     parts_.fallbacks.Observe(task, &facts);
   const bool is_surplus =
@@ -138,7 +139,7 @@ AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::Message
   }
   const bool is_new = !facts.report.is_replayed;
   if (is_new) {
-    if (!task.is_forwarded) unproven_.AddFacts(task, message.units[task.unit].row, &facts);
+    unproven_.AddFacts(task, message.units[task.unit].row, &facts);
     if (!facts.SparesDestination()) AddReceiverFacts(task, message, &facts);
     AddNodeFacts(task, message, &facts);
   }
