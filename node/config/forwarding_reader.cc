@@ -10,6 +10,24 @@
 #include "node/config/written_names.h"
 
 namespace holdfast::node {
+namespace {
+
+void ReadOwnDomains(const ConfigScope& scope, ForwardingSettings* forwarding) {
+  for (int i = 0; i < scope.CountOf("own_domains"); ++i) {
+    const std::string text = scope.Text("own_domains", i);
+    const std::string dot = text.starts_with('.') ? "." : "";
+    if (const std::optional<std::string> domain = WrittenDomain(text.substr(dot.size()))) {
+      forwarding->own_domains.insert(dot + *domain);
+    } else {
+      scope.ProblemAt("own_domains", i,
+                      format("`{}` is not a valid domain, such as \"example.com\", or "
+                             "\".example.com\" for its subdomains",
+                             text));
+    }
+  }
+}
+
+}  // namespace
 
 void ReadForwarding(const ConfigScope& root, const PolicyReadOptions& options,
                     PolicySettings* settings) {
@@ -39,6 +57,7 @@ void ReadForwarding(const ConfigScope& root, const PolicyReadOptions& options,
                                    "that forwarded mail does not share its reputation",
                                    name));
   }
+  ReadOwnDomains(scope, &forwarding);
   forwarding.secret = RequiredSecret(scope, "secret", options);
   for (int i = 0; i < scope.CountOf("imported_secrets"); ++i) {
     const std::string& name =

@@ -16,10 +16,19 @@ TEST(ForwardingReaderTest, TheDomainIsNormalized) {
   EXPECT_EQ(read.settings.forwarding.value_or(ForwardingSettings()).domain, "fwd.example.net");
 }
 
+TEST(ForwardingReaderTest, OwnDomainsAreNormalized) {
+  const ConfigResult<PolicySettings> read = ReadPolicy(
+      "forwarding { domain: 'f.example' secret: 'srs' own_domains: ['A.example', '.B.example.'] }");
+  ASSERT_TRUE(read.ok()) << read.ProblemText("f");
+  EXPECT_EQ(read.settings.forwarding.value_or(ForwardingSettings()).own_domains,
+            (std::set<std::string>{"a.example", ".b.example"}));
+}
+
 TEST(ForwardingReaderTest, AMistakeIsNamed) {
   const std::pair<const char*, const char*> mistakes[] = {
       {"domain_profiles { name: 'a' forward: true }", "this needs `forwarding {"},
       {"forwarding { secret: 'srs' }", "domain"},
+      {"forwarding { domain: 'f.example' secret: 'srs' own_domains: 'a b' }", "not a valid domain"},
       {"forwarding { domain: 'fwd.example.net' }", "secret"},
       {"forwarding { domain: 'localhost' secret: 'srs' }", "not a valid domain"},
       {"forwarding { domain: '192.0.2.1' secret: 'srs' }", "not a valid domain"},

@@ -19,6 +19,15 @@ namespace holdfast::queue {
 
 // The domain of command::Recipient::forwarded_for, in lower case. Empty if it is not forwarded.
 std::string ForwardingDomainOf(const command::Recipient& recipient);
+// Whether the forwarded recipients get the original sender, which may be null.
+inline bool KeepsSender(const command::Envelope& envelope) {
+  return envelope.keeps_sender() || envelope.sender().empty() ||
+         envelope.srs_sender() == envelope.sender();
+}
+// Whether the recipient is where an alias leads, which its sender must not learn.
+inline bool IsPrivateTarget(const command::Recipient& recipient) {
+  return !recipient.forwarded_for().empty() && recipient.forwarded_for() != recipient.address();
+}
 // The reverse-path by which a unit is routed, paused and limited.
 inline const std::string& RoutingSenderOf(const command::Envelope& envelope,
                                           const rows::UnitRow& unit) {

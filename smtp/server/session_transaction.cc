@@ -31,6 +31,14 @@ size_t BytesOf(const Path& to, const std::optional<std::string>& orcpt) {
          (orcpt ? orcpt->size() : 0) + kFramingBytes;
 }
 
+// The local part of an SRS address contains a whole sender, after a hash and a date.
+void MakeRoomForSrs(std::string_view path, AddressLimits* limits) {
+  constexpr size_t kSrsFieldBytesMax = 64;
+  path.remove_prefix(std::min(path.find_first_not_of("<\""), path.size()));
+  if (EqualsIgnoreCase(path.substr(0, 4), "SRS0") || EqualsIgnoreCase(path.substr(0, 4), "SRS1"))
+    limits->local_part_bytes_max += limits->domain_bytes_max + kSrsFieldBytesMax;
+}
+
 }  // namespace
 
 void SessionCore::OnMail(std::string_view arguments) {
@@ -152,6 +160,7 @@ bool SessionCore::ReadRcpt(std::string_view arguments, RcptCommand& rcpt) {
   PathRules rules = RulesOfPaths();
   rules.allow_bare_postmaster = true;
   rules.allow_utf8 = smtputf8;
+  MakeRoomForSrs(*text, &rules.limits);
   PathResult result = ParsePath(*text, rules);
   if (!result.path) {
     Fail(PathReply(result.error, /*recipient=*/true));

@@ -99,7 +99,8 @@ def the_domain_without_a_primary_forwards(world):
     world.expect_rcpt(_alias("nobody"), "550 5.1.1")
     for name in ("new", "postmaster"):
         address = _forward(world, name)
-        expect_equal(address, _signed(address, SECOND_SECRET, 8), "the sender")
+        # From level 8 on, the hash is in base64url.
+        expect_equal(address.translate(str.maketrans("-_", "+/")), _signed(address, SECOND_SECRET, 8), "the sender")
 
 
 def old_mail_that_returns_is_a_loop(world):

@@ -21,8 +21,9 @@ void CheckFrom(std::string_view text) {
   for (const bool is_forged : {false, true}) {
     const std::vector<std::string> from =
         smtp::FromAddresses((is_forged ? "From:a@own.example," : "From:") + std::string(text));
-    const std::string reason = ReasonNotToForward({"srs.own.example", "mx.test", text, "", from});
-    HOLDFAST_CHECK(!is_forged || text.empty() || !reason.empty());
+    const SenderChoice choice = ChooseSender({"srs.own.example", "mx.test", text, "", from});
+    HOLDFAST_CHECK(!is_forged || text.empty() || choice.keeps_sender ||
+                   !choice.hold_reason.empty());
   }
 }
 
@@ -37,10 +38,12 @@ void Check(std::string_view text) {
   const std::optional<smtp::Path> sender = smtp::ParseMailbox(text, rules).path;
   if (!sender) return;
   const std::string user = smtp::UnquoteLocalPart(sender->local_part);
-  const std::string made = EncodeSrs(*sender, key.secret, now);
+  const std::string made = EncodeSrs(*sender, key.secret, now, SrsAlphabet::kBase64Url);
   const std::optional<smtp::Path> read = DecodeSrs(made, {&key, 1}, now, lifetime);
   // Quotes allow a local part that is empty, or that no unquoted one can stand for.
   if (!read && sender->local_part.starts_with('"')) return;
+  // This domain marks a key of PostSRSd's database.
+  if (!read && made.contains("=1=")) return;
   HOLDFAST_CHECK(read.has_value()) << made;
   if (made.starts_with("SRS1")) {
     HOLDFAST_CHECK(HasSrsPrefix(user) && HasSrsPrefix(smtp::UnquoteLocalPart(read->local_part)));

@@ -317,6 +317,8 @@ absl::StatusOr<std::string> MailImport::Enqueue(const salvage::Mail& mail,
   }
   if (!enqueue.envelope().srs_sender().empty())
     HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kForwarding));
+  if (enqueue.envelope().keeps_sender())
+    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kKeptSenders));
   enqueue.set_queue_id(id);
   enqueue.set_body_count(1);
   AttachIdempotencyKey(claim, id, now, &command);

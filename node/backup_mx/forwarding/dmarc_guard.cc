@@ -18,24 +18,31 @@ std::optional<std::string> OrganizationOf(std::string_view address) {
   return domain ? std::optional(smtp::OrganisationalDomain(*domain)) : std::nullopt;
 }
 
-}  // namespace
-
-std::string ReasonNotToForward(const ForwardedIdentity& mail) {
-  const std::string own = smtp::OrganisationalDomain(
-      smtp::ToLowerAscii(mail.sender.empty() ? mail.hostname : mail.srs_domain));
-  const auto is_aligned = [&own](const std::string& from) {
+// Whether an SPF pass for `passing`, an organizational domain, would be a new DMARC pass.
+bool LendsDmarcPass(const ForwardedIdentity& mail, const std::string& passing) {
+  const auto is_aligned = [&passing](const std::string& from) {
     const std::optional<std::string> organization = OrganizationOf(from);
     // A receiver may find an address in a text that is not well-formed.
     const bool is_plain = organization && std::ranges::count(from, '@') == 1;
-    return is_plain ? organization == own : smtp::ToLowerAscii(from).contains(own);
+    return is_plain ? organization == passing : smtp::ToLowerAscii(from).contains(passing);
   };
-  if (std::ranges::none_of(mail.from, is_aligned) ||
-      (mail.sender_spf == "pass" && OrganizationOf(mail.sender) == own))
-    return "";
-  return format(
-      "its From field is in {}, and its sender did not pass SPF for that domain; forwarding would "
-      "make it pass DMARC",
-      own);
+  return std::ranges::any_of(mail.from, is_aligned) &&
+         (mail.sender_spf != "pass" || OrganizationOf(mail.sender) != passing);
+}
+
+}  // namespace
+
+SenderChoice ChooseSender(const ForwardedIdentity& mail) {
+  const std::string own = smtp::OrganisationalDomain(
+      smtp::ToLowerAscii(mail.sender.empty() ? mail.hostname : mail.srs_domain));
+  if (!LendsDmarcPass(mail, own)) return {};
+  // The SPF record of the sender's domain may allow this relay too.
+  const std::optional<std::string> original = OrganizationOf(mail.sender);
+  if (mail.may_keep_sender && original && !LendsDmarcPass(mail, *original))
+    return {.keeps_sender = true};
+  return {.hold_reason = format("its From field is in {}, and its sender did not pass SPF for that "
+                                "domain; forwarding would make it pass DMARC",
+                                own)};
 }
 
 }  // namespace holdfast::node

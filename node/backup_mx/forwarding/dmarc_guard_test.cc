@@ -7,27 +7,36 @@
 namespace holdfast::node {
 namespace {
 
-bool IsQuarantined(const std::vector<std::string>& from, std::string_view sender,
-                   std::string_view spf) {
-  return !ReasonNotToForward({"fwd.example.net", "mx.example.org", sender, spf, from}).empty();
+std::string Choice(const std::vector<std::string>& from, std::string_view sender,
+                   std::string_view spf, bool may_keep_sender = true) {
+  const SenderChoice choice =
+      ChooseSender({"fwd.example.net", "mx.example.org", sender, spf, from, may_keep_sender});
+  if (!choice.hold_reason.empty()) return "quarantine";
+  return choice.keeps_sender ? "original" : "SRS";
 }
 
 TEST(DmarcGuardTest, OurOrganizationNeedsAnAlignedSenderThatPassedSpf) {
-  EXPECT_FALSE(IsQuarantined({"ceo@example.com", "ceo@notexample.net"}, "x@far.example", "fail"));
-  EXPECT_FALSE(IsQuarantined({"ceo@example.net"}, "x@mail.example.net", "pass"));
-  EXPECT_TRUE(IsQuarantined({"ceo@example.net"}, "x@example.net", "softfail"));
-  EXPECT_TRUE(IsQuarantined({"ceo@Sales.Example.NET"}, "x@far.example", "pass"));
+  EXPECT_EQ(Choice({"ceo@example.com", "ceo@notexample.net"}, "x@far.example", "fail"), "SRS");
+  EXPECT_EQ(Choice({"ceo@example.net"}, "x@mail.example.net", "pass"), "SRS");
+  EXPECT_EQ(Choice({"ceo@example.net"}, "x@example.net", "softfail"), "quarantine");
+}
+
+TEST(DmarcGuardTest, ASenderThatIsNotAlignedIsKept) {
+  for (const char* const spf : {"pass", "fail", "none"})
+    EXPECT_EQ(Choice({"ceo@Sales.Example.NET"}, "x@far.example", spf), "original");
+  EXPECT_EQ(Choice({"ceo@example.net"}, "x@far.example", "pass", false), "quarantine");
 }
 
 TEST(DmarcGuardTest, EveryFromAddressCountsEvenIfItIsMalformed) {
-  EXPECT_TRUE(IsQuarantined({"x@far.example", "ceo@example.net"}, "x@far.example", "pass"));
-  EXPECT_TRUE(IsQuarantined({"ceo@example.net."}, "x@far.example", "pass"));
-  EXPECT_TRUE(IsQuarantined({"ceo@example.net x@far.example"}, "x@far.example", "pass"));
+  EXPECT_EQ(Choice({"x@far.example", "ceo@example.net"}, "x@far.example", "pass"), "original");
+  EXPECT_EQ(Choice({"x@far.example", "ceo@example.net"}, "x@far.example", "fail"), "quarantine");
+  EXPECT_EQ(Choice({"ceo@example.net."}, "x@far.example", "pass"), "original");
+  EXPECT_EQ(Choice({"ceo@example.net x@far.example"}, "x@far.example", "none"), "quarantine");
 }
 
 TEST(DmarcGuardTest, TheNullSenderIsAuthenticatedByTheEhloName) {
-  EXPECT_TRUE(IsQuarantined({"ceo@example.org"}, "", ""));
-  EXPECT_FALSE(IsQuarantined({"MAILER-DAEMON@far.example"}, "", ""));
+  EXPECT_EQ(Choice({"ceo@example.org"}, "", ""), "quarantine");
+  EXPECT_EQ(Choice({"MAILER-DAEMON@far.example"}, "", ""), "SRS");
 }
 
 }  // namespace

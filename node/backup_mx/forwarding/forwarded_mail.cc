@@ -8,11 +8,13 @@
 #include <vector>
 
 #include "base/log.h"
-#include "node/backup_mx/forwarding/dmarc_guard.h"
+#include "base/text.h"
+#include "node/backup_mx/forwarding/foreign_senders.h"
 #include "node/backup_mx/forwarding/late_aliases.h"
 #include "node/common/await_callback.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/control/policy.h"
+#include "node/replication/records/record_store.h"
 #include "smtp/mime/from_addresses.h"
 #include "smtp/mime/trace_header.h"
 
@@ -116,17 +118,27 @@ class ForwardedSubmission final : public smtp::Submission {
   }
 
   absl::Status Rewrite(smtp::FinalFacts* facts) const {
-    const smtp::Envelope& envelope = EnvelopeOf(*facts);
-    if (std::ranges::none_of(envelope.recipients, &smtp::EnvelopeRecipient::is_forwarded))
-      return absl::OkStatus();
-    const std::shared_ptr<const PolicySnapshot> policy = forwarder_.env().policy.Current();
-    HOLDFAST_ASSIGN_OR_RETURN(facts->srs_sender,
-                              forwarder_.SenderFor(policy->settings(), envelope.reverse_path));
-    const std::vector<std::string> from = smtp::FromAddresses(header_);
-    std::string reason =
-        ReasonNotToForward({policy->settings().forwarding->domain, forwarder_.env().hostname,
-                            envelope.reverse_path, envelope.sender_spf, from});
-    if (!reason.empty()) OutcomeOf(facts).hold_reason = std::move(reason);
+    const NodeEnv& env = forwarder_.env();
+    const std::shared_ptr<const PolicySnapshot> policy = env.policy.Current();
+    std::optional<smtp::Envelope> of_trusted = WithForeignSenderForwarded(
+        EnvelopeOf(*facts), *policy, *env.records.Current(), env.hostname);
+    const smtp::Envelope& envelope = of_trusted ? *of_trusted : EnvelopeOf(*facts);
+    ForwardedMessage mail{envelope.reverse_path, envelope.sender_spf, {}, {}};
+    for (const smtp::EnvelopeRecipient& one : envelope.recipients) {
+      if (!one.is_forwarded) continue;
+      mail.destinations.push_back(
+          policy->DestinationOf(format("{}@{}", one.local_part, one.domain), one.destination));
+    }
+    if (mail.destinations.empty()) return absl::OkStatus();
+    mail.from = smtp::FromAddresses(header_);
+    HOLDFAST_ASSIGN_OR_RETURN(ForwardedSender sender, forwarder_.SenderFor(*policy, mail));
+    if (of_trusted) {
+      if (!sender.is_rewritten) return absl::OkStatus();
+      OutcomeOf(facts).envelope = std::make_shared<const smtp::Envelope>(*std::move(of_trusted));
+    }
+    facts->srs_sender = std::move(sender.srs_sender);
+    facts->keeps_sender = sender.keeps_sender;
+    if (!sender.hold_reason.empty()) OutcomeOf(facts).hold_reason = std::move(sender.hold_reason);
     return absl::OkStatus();
   }
 
@@ -168,7 +180,8 @@ class ForwardedMailCheck final : public smtp::SessionCheck {
                                               std::unique_ptr<smtp::Submission> next) override {
     const std::shared_ptr<const PolicySnapshot> policy = forwarder_.env().policy.Current();
     if (envelope->forwarding_aliases.empty() && policy->settings().milters == nullptr &&
-        !MayHaveLateAliases(*envelope, *envelope, *policy))
+        !MayHaveLateAliases(*envelope, *envelope, *policy) &&
+        !MayForwardForeignSender(*envelope, *policy))
       return next;
     return std::make_unique<ForwardedSubmission>(forwarder_, tables_, std::move(envelope),
                                                  std::move(next));

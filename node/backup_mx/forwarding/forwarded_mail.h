@@ -5,9 +5,9 @@
 //             alias's domain exceeds its quota
 //   at the    Aliases that were added after RCPT are expanded (late_aliases.h). An alias that has
 //   end       forwarded the message before gets no second copy: 554 if no other recipient is left.
-//             The message gets its SRS sender, and is quarantined if dmarc_guard.h says so.
+//             The message gets the sender that dmarc_guard.h chooses, or is quarantined.
 //
-// Mail of trusted clients is only expanded, and checked for a loop.
+// Mail of trusted clients is never quarantined, and is forwarded only as foreign_senders.h says.
 //
 // Threads: thread-safe. Lifetime: it and everything given outlive every session.
 #pragma once

@@ -7,9 +7,11 @@
 #include <vector>
 
 #include "base/text.h"
+#include "node/backup_mx/forwarding/dmarc_guard.h"
 #include "node/backup_mx/forwarding/srs.h"
 #include "node/backup_mx/hosted/hosted_tables.h"
 #include "node/config/mail_rules.h"
+#include "node/replication/control/policy.h"
 #include "node/replication/groups/group_tables.h"
 #include "node/replication/records/record_store.h"
 #include "queue/state/forwarded_rows.h"
@@ -48,13 +50,33 @@ absl::StatusOr<std::string> Forwarder::Secret(const PolicySettings& policy) cons
                     policy.forwarding->secret);
 }
 
-absl::StatusOr<std::string> Forwarder::SenderFor(const PolicySettings& policy,
-                                                 std::string_view sender) const {
+absl::StatusOr<std::string> Forwarder::AddressFor(const PolicySettings& policy,
+                                                  std::string_view sender) const {
   HOLDFAST_ASSIGN_OR_RETURN(const std::string secret, Secret(policy));
   const smtp::Path path = MailboxPath(sender);
   if (path.is_null()) return policy.forwarding->postmaster();
-  return format("{}@{}", LocalPartOfKey(EncodeSrs(path, secret, parts_.clock.Now())),
+  const SrsAlphabet alphabet =
+      parts_.level.Has(Feature::kUrlSafeSrs) ? SrsAlphabet::kBase64Url : SrsAlphabet::kBase64;
+  return format("{}@{}", LocalPartOfKey(EncodeSrs(path, secret, parts_.clock.Now(), alphabet)),
                 policy.forwarding->domain);
+}
+
+absl::StatusOr<ForwardedSender> Forwarder::SenderFor(const PolicySnapshot& policy,
+                                                     const ForwardedMessage& mail) const {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string address, AddressFor(policy.settings(), mail.sender));
+  // Without the flag, the original sender also selects the route, which must be the same one.
+  const bool has_flag = parts_.level.Has(Feature::kKeptSenders);
+  const auto has_same_route = [&](const std::string& destination) {
+    return &policy.FirstRouteFor(destination, mail.sender) ==
+           &policy.FirstRouteFor(destination, address);
+  };
+  SenderChoice choice = ChooseSender(
+      {policy.settings().forwarding->domain, parts_.hostname, mail.sender, mail.sender_spf,
+       mail.from, has_flag || std::ranges::all_of(mail.destinations, has_same_route)});
+  if (choice.keeps_sender)
+    return ForwardedSender{has_flag ? address : std::string(mail.sender), has_flag};
+  const bool is_rewritten = choice.hold_reason.empty();
+  return ForwardedSender{address, false, std::move(choice.hold_reason), is_rewritten};
 }
 
 absl::StatusOr<smtp::Path> Forwarder::Decode(const PolicySettings& policy,

@@ -9,6 +9,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 #include "node/config/settings.h"
@@ -17,10 +18,25 @@
 
 namespace holdfast::node {
 
+class PolicySnapshot;
 class SecretKeys;
 
 // An SRS address is valid this much longer than its message may stay queued.
 inline constexpr absl::Duration kLateBounceTime = absl::Hours(21 * 24);
+
+struct ForwardedMessage {
+  std::string_view sender;  // As received.
+  std::string_view sender_spf;
+  std::vector<std::string> from;          // smtp::FromAddresses().
+  std::vector<std::string> destinations;  // Of its forwarded recipients.
+};
+
+struct ForwardedSender {
+  std::string srs_sender;  // This and the next are as in command::Envelope.
+  bool keeps_sender = false;
+  std::string hold_reason = {};
+  bool is_rewritten = false;  // It leaves at once, and not with its original sender.
+};
 
 class Forwarder {
  public:
@@ -34,9 +50,12 @@ class Forwarder {
 
   // OK if this node can make addresses now. Otherwise kUnavailable, with the reason.
   absl::Status Check(const PolicySettings& policy) const { return Secret(policy).status(); }
-  // The value of command::Envelope::srs_sender for mail that is accepted now. Errors: as Check().
-  absl::StatusOr<std::string> SenderFor(const PolicySettings& policy,
-                                        std::string_view sender) const;
+  // An SRS address for mail that is accepted now. Errors: as Check().
+  absl::StatusOr<std::string> AddressFor(const PolicySettings& policy,
+                                         std::string_view sender) const;
+  // How such mail leaves: see dmarc_guard.h. Errors: as Check().
+  absl::StatusOr<ForwardedSender> SenderFor(const PolicySnapshot& policy,
+                                            const ForwardedMessage& mail) const;
   // kNotFound: the address is forged, altered or too old. kUnavailable: this node cannot tell.
   absl::StatusOr<smtp::Path> Decode(const PolicySettings& policy, const smtp::Path& address) const;
 

@@ -20,6 +20,8 @@ constexpr std::string_view kDayDigits = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 constexpr int64_t kDayBase = kDayDigits.size();
 constexpr int64_t kDayCycle = kDayBase * kDayBase;
 constexpr size_t kSrsTagBytes = 4;  // "SRS0". A separator follows.
+// With `original-envelope = database`, PostSRSd writes this domain, and a key as the local part.
+constexpr std::string_view kPostSrsdDatabaseHost = "1";
 
 // '0', '1', or 0 if it is no SRS address.
 char SrsLevelOf(std::string_view local_part) {
@@ -48,10 +50,16 @@ std::string SrsHash(std::string_view secret, std::string_view fields) {
   return absl::Base64Escape({reinterpret_cast<const char*>(digest.data()), size});
 }
 
+std::string InBase64Url(std::string hash) {
+  std::ranges::replace(hash, '+', '-');
+  std::ranges::replace(hash, '/', '_');
+  return hash;
+}
+
 bool HasValidHash(std::string_view hash, std::string_view fields, std::span<const SrsKey> keys) {
-  const std::string given = smtp::ToLowerAscii(hash);
+  const std::string given = InBase64Url(smtp::ToLowerAscii(hash));
   return std::ranges::any_of(keys, [&](const SrsKey& key) {
-    const std::string right = smtp::ToLowerAscii(SrsHash(key.secret, fields));
+    const std::string right = InBase64Url(smtp::ToLowerAscii(SrsHash(key.secret, fields)));
     return given.size() >= key.hash_characters_min && given.size() <= right.size() &&
            CRYPTO_memcmp(given.data(), right.data(), given.size()) == 0;
   });
@@ -77,10 +85,12 @@ bool IsRecentDay(std::string_view digits, absl::Time now, absl::Duration lifetim
 
 bool HasSrsPrefix(std::string_view local_part) { return SrsLevelOf(local_part) != '\0'; }
 
-std::string EncodeSrs(const smtp::Path& sender, std::string_view secret, absl::Time accepted) {
+std::string EncodeSrs(const smtp::Path& sender, std::string_view secret, absl::Time accepted,
+                      SrsAlphabet alphabet) {
   const std::string user = smtp::UnquoteLocalPart(sender.local_part);
-  const auto hash_of = [secret](const std::string& fields) {
-    return SrsHash(secret, fields).substr(0, kSrsHashCharacters);
+  const auto hash_of = [secret, alphabet](const std::string& fields) {
+    const std::string hash = SrsHash(secret, fields).substr(0, kSrsHashCharacters);
+    return alphabet == SrsAlphabet::kBase64Url ? InBase64Url(hash) : hash;
   };
   const auto second_hop = [&hash_of](std::string_view host, std::string_view rest) {
     return format("SRS1={}={}={}", hash_of(format("{}{}", host, rest)), host, rest);
@@ -112,11 +122,13 @@ std::optional<smtp::Path> DecodeSrs(std::string_view local_part, std::span<const
   const std::string user = format("{}{}", level == '0' ? "" : "SRS0", rest);
   const bool is_valid =
       level == '0' ? !day.empty() && IsRecentDay(day, now, lifetime) : HasSrsPrefix(user);
-  if (!is_valid || !HasValidHash(hash, format("{}{}{}", day, host, rest), keys))
+  if (!is_valid || host == kPostSrsdDatabaseHost ||
+      !HasValidHash(hash, format("{}{}{}", day, host, rest), keys))
     return std::nullopt;
   smtp::PathRules rules;
   rules.allow_utf8 = true;
-  return smtp::ParseMailbox(format("{}@{}", LocalPartOfKey(user), host), rules).path;
+  const std::string written = user.empty() ? R"("")" : LocalPartOfKey(user);
+  return smtp::ParseMailbox(format("{}@{}", written, host), rules).path;
 }
 
 }  // namespace holdfast::node

@@ -6,8 +6,9 @@
 //   SRS0=rest@b.example        SRS1=hash=b.example==rest       SRS0=rest@b.example
 //   SRS1=h=b.example==rest@c   SRS1=hash=b.example==rest       SRS0=rest@b.example
 //
-// The hash is the base64 of an HMAC-SHA1 over the other fields in lower case. The day is two base32
-// digits, so it repeats after 1,024 days. SRS1 has no day: the first forwarder checks its own.
+// The hash is an HMAC-SHA1 over the other fields in lower case, in base64 or base64url. The day is
+// two base32 digits, so it repeats after 1,024 days. SRS1 has no day: the first forwarder checks
+// its own.
 //
 // Threads: pure functions.
 #pragma once
@@ -32,14 +33,19 @@ struct SrsKey {
   size_t hash_characters_min = kSrsHashCharacters;
 };
 
+// Some hosts refuse a sender with the "/" of base64. 0.7.0 reads no other alphabet.
+enum class SrsAlphabet { kBase64, kBase64Url };
+
 // Whether an unquoted local part begins as an SRS address does.
 bool HasSrsPrefix(std::string_view local_part);
 
 // The unquoted local part that replaces `sender`, which is not the null path.
-std::string EncodeSrs(const smtp::Path& sender, std::string_view secret, absl::Time accepted);
+std::string EncodeSrs(const smtp::Path& sender, std::string_view secret, absl::Time accepted,
+                      SrsAlphabet alphabet);
 
-// The sender that an unquoted local part stands for. Letter case does not matter to the hash.
-// nullopt: no key has made it, or it is older than `lifetime`, or dated more than a day ahead.
+// The sender that an unquoted local part stands for. Letter case and the alphabet do not matter to
+// the hash. nullopt: no key has made it, it is older than `lifetime` or dated more than a day ahead,
+// or it refers to PostSRSd's database.
 std::optional<smtp::Path> DecodeSrs(std::string_view local_part, std::span<const SrsKey> keys,
                                     absl::Time now, absl::Duration lifetime);
 

@@ -11,6 +11,7 @@
 #include "node/common/await_callback.h"
 #include "node/config/mail_rules.h"
 #include "node/replication/control/domain_patterns.h"
+#include "smtp/server/relay_rules.h"
 
 namespace holdfast::node {
 namespace {
@@ -32,6 +33,12 @@ bool SrsDomainHasMailboxes(const PolicySnapshot& policy, const std::string& doma
                            : FindByDomain(policy.settings().relay_domains, domain) != nullptr;
 }
 
+// Admission lets these pass at the SRS domain, because an original sender may have such characters.
+bool IsDeniedRoute(const smtp::CheckQuestion& question) {
+  return question.relay_denied &&
+         question.rcpt.recipient.local_part.find_first_of("%!@") != std::string::npos;
+}
+
 // Null unless `to` is postmaster or abuse at an SRS domain that is not hosted.
 smtp::Path TargetOfRoleAddress(const PolicySnapshot& policy, const smtp::Path& to) {
   const std::string key = ListKey(to.local_part);
@@ -49,7 +56,8 @@ class SrsBounces::Session final : public smtp::SessionCheck {
   bool Wants(const smtp::CheckQuestion& question) override {
     if (question.stage == smtp::CheckStage::kData)
       return has_bounce_ && !question.mail.reverse_path.is_null();
-    return question.stage == smtp::CheckStage::kRcpt && (has_bounce_ || IsAtSrsDomain(question));
+    return question.stage == smtp::CheckStage::kRcpt &&
+           (has_bounce_ || IsDeniedRoute(question) || IsAtSrsDomain(question));
   }
 
   boost::asio::awaitable<void> Check(smtp::CheckQuestion& question) override {
@@ -58,6 +66,16 @@ class SrsBounces::Session final : public smtp::SessionCheck {
       question.reply = SrsRefusalOf(absl::NotFoundError("it takes only bounces"));
       co_return;
     }
+    co_await CheckRecipient(question);
+    // The checks of a hosted domain must not accept it.
+    if (!question.reply && IsDeniedRoute(question))
+      question.reply = smtp::RelayingDenied(Policy()->settings().defer_unknown_domains);
+  }
+
+  void OnTransactionEnd() override { has_bounce_ = false; }
+
+ private:
+  boost::asio::awaitable<void> CheckRecipient(smtp::CheckQuestion& question) {
     // A later check may have refused the previous recipient.
     has_bounce_ &= question.rcpt.accepted > 0;
     if (has_bounce_) co_return AskForOwnTransaction(question);
@@ -86,9 +104,6 @@ class SrsBounces::Session final : public smtp::SessionCheck {
     co_await ReturnTo(*std::move(sender), question);
   }
 
-  void OnTransactionEnd() override { has_bounce_ = false; }
-
- private:
   static void AskForOwnTransaction(smtp::CheckQuestion& question) {
     question.reply = smtp::Reply(452, {4, 5, 3}, smtp::RefusalReason::kLimits,
                                  "Send each bounce in a transaction of its own");
@@ -197,9 +212,12 @@ std::optional<RecipientDecision> SrsBounces::Explain(const PolicySnapshot& polic
 }
 
 std::unique_ptr<smtp::SessionCheck> SrsBounces::Open(
-    const smtp::ClientFacts& /*client*/, bool /*trusted*/,
+    const smtp::ClientFacts& /*client*/, bool trusted,
     const boost::asio::any_io_executor& /*executor*/) {
-  if (!forwarder_.env().policy.Current()->settings().forwarding) return nullptr;
+  const NodeEnv& env = forwarder_.env();
+  // An untrusted client needs the check even now: the policy may get `forwarding` at any time.
+  if (trusted ? !env.policy.Current()->settings().forwarding : !env.level.Has(Feature::kTables))
+    return nullptr;
   return std::make_unique<Session>(*this);
 }
 

@@ -14,7 +14,7 @@ constexpr absl::Duration kDay = absl::Hours(24);
 const absl::Time kAccepted = absl::FromUnixSeconds(1'799'150'400);
 
 std::string Encoded(const std::string& sender, absl::Time at = kAccepted) {
-  return EncodeSrs(MailboxPath(sender), "secret", at);
+  return EncodeSrs(MailboxPath(sender), "secret", at, SrsAlphabet::kBase64Url);
 }
 
 std::string Decoded(const std::string& local_part, absl::Time now = kAccepted,
@@ -24,8 +24,9 @@ std::string Decoded(const std::string& local_part, absl::Time now = kAccepted,
 }
 
 TEST(SrsTest, AnySenderComesBack) {
-  for (const std::string sender : {"joe@a.example", "Joe=x+y@a.example", "\"a b\"@a.example",
-                                   "j\xc3\xb6@a.example", "joe@[192.0.2.1]", "SRS1=x@a.example"}) {
+  for (const std::string sender :
+       {"joe@a.example", "Joe=x+y@a.example", "\"a b\"@a.example", "j\xc3\xb6@a.example",
+        "joe@[192.0.2.1]", "SRS1=x@a.example", "\"\"@a.example", "a%b.example@a.example"}) {
     EXPECT_EQ(Decoded(Encoded(sender)), sender);
   }
   EXPECT_EQ(Decoded(smtp::ToLowerAscii(Encoded("Joe@a.example"))), "joe@a.example");
@@ -57,6 +58,26 @@ TEST(SrsTest, EveryAlteredCharacterIsRefused) {
     EXPECT_EQ(Decoded(altered), "refused") << altered;
     EXPECT_EQ(Decoded(address.substr(0, i)), "refused") << i;
   }
+}
+
+TEST(SrsTest, BothAlphabetsAreRead) {
+  int differing = 0;
+  for (int i = 0; i < 200; ++i) {
+    const std::string sender = "joe" + std::to_string(i) + "@a.example";
+    const std::string url_safe = Encoded(sender);
+    const std::string plain =
+        EncodeSrs(MailboxPath(sender), "secret", kAccepted, SrsAlphabet::kBase64);
+    EXPECT_EQ(url_safe.find_first_of("+/"), std::string::npos);
+    EXPECT_EQ(plain.find_first_of("-_"), std::string::npos);
+    EXPECT_EQ(Decoded(url_safe), sender);
+    EXPECT_EQ(Decoded(plain), sender);
+    differing += plain == url_safe ? 0 : 1;
+  }
+  EXPECT_GT(differing, 20);
+}
+
+TEST(SrsTest, AKeyOfPostSrsdsDatabaseIsNoAddress) {
+  EXPECT_EQ(Decoded(Encoded("KEY@1")), "refused");
 }
 
 TEST(SrsTest, OnlyAnImportedSecretAcceptsAShortHash) {

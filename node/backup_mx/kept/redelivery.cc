@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/backup_mx/forwarding/dmarc_guard.h"
 #include "node/backup_mx/hosted/alias_expansion.h"
 #include "node/common/error_detail.h"
 #include "node/config/mail_rules.h"
 #include "node/security/auth/users.h"
+#include "queue/state/forwarded_rows.h"
 #include "queue/state/rows.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/written_address.h"
@@ -137,29 +137,31 @@ command::Envelope RedeliveredEnvelope(const RedeliveryPlan& plan, SelectedMail& 
 absl::Status ForwardRedelivery(const RedeliveryPlan& plan, const PolicySnapshot& policy,
                                const command::Recipient& original, command::Enqueue* enqueue) {
   command::Envelope& envelope = *enqueue->mutable_envelope();
-  const std::optional<ForwardingSettings>& forwarding = policy.settings().forwarding;
-  if (plan.forwarder == nullptr || !forwarding || envelope.standing() != command::STANDING_STRANGER)
-    return absl::OkStatus();
-  const auto is_outside = [&policy](const command::Recipient& one) {
-    return policy.Accepting(MailboxPath(one.address()).domain_key) == nullptr;
-  };
-  if (plan.to && std::ranges::any_of(envelope.recipients(), is_outside)) {
-    for (command::Recipient& one : *envelope.mutable_recipients()) {
-      if (!is_outside(one)) continue;
-      one.set_forwarded_for(original.forwarded_for().empty() ? original.address()
-                                                             : original.forwarded_for());
-    }
-    enqueue->set_held_reason(ReasonNotToForward({forwarding->domain,
-                                                 plan.forwarder->env().hostname,
-                                                 envelope.sender(),
-                                                 envelope.sender_spf(),
-                                                 {&envelope.from_address(), 1}}));
-    enqueue->set_held(!enqueue->held_reason().empty());
-  } else if (plan.to || envelope.srs_sender().empty()) {
+  if (plan.forwarder == nullptr || !policy.settings().forwarding) return absl::OkStatus();
+  if (!plan.to) {
+    if (envelope.srs_sender().empty() || queue::KeepsSender(envelope)) return absl::OkStatus();
+    HOLDFAST_ASSIGN_OR_RETURN(*envelope.mutable_srs_sender(),
+                              plan.forwarder->AddressFor(policy.settings(), envelope.sender()));
     return absl::OkStatus();
   }
-  HOLDFAST_ASSIGN_OR_RETURN(*envelope.mutable_srs_sender(),
-                            plan.forwarder->SenderFor(policy.settings(), envelope.sender()));
+  if (envelope.standing() != command::STANDING_STRANGER && envelope.srs_sender().empty())
+    return absl::OkStatus();
+  ForwardedMessage mail{envelope.sender(), envelope.sender_spf(), {envelope.from_address()}, {}};
+  for (command::Recipient& one : *envelope.mutable_recipients()) {
+    if (policy.Accepting(MailboxPath(one.address()).domain_key) != nullptr) continue;
+    one.set_forwarded_for(original.forwarded_for().empty() ? original.address()
+                                                           : original.forwarded_for());
+    mail.destinations.push_back(one.destination());
+  }
+  if (mail.destinations.empty()) return absl::OkStatus();
+  // The envelope has only the first From address, and a further one may have been the reason.
+  if (!envelope.sender().empty() && queue::KeepsSender(envelope))
+    mail.from.push_back(policy.settings().forwarding->postmaster());
+  HOLDFAST_ASSIGN_OR_RETURN(const ForwardedSender sender, plan.forwarder->SenderFor(policy, mail));
+  envelope.set_srs_sender(sender.srs_sender);
+  envelope.set_keeps_sender(sender.keeps_sender);
+  enqueue->set_held_reason(sender.hold_reason);
+  enqueue->set_held(!sender.hold_reason.empty());
   return absl::OkStatus();
 }
 

@@ -64,6 +64,11 @@ smtp::Reply RefusalOf(const absl::Status& status, const std::string& hostname) {
   return smtp::Reply(451, {4, 3, 2}, smtp::RefusalReason::kNotReady, Message(status));
 }
 
+bool MayBeSrsAddress(const PolicySettings& policy, const smtp::Path& to) {
+  return policy.forwarding && to.domain_key == policy.forwarding->domain &&
+         smtp::EqualsIgnoreCase(smtp::UnquoteLocalPart(to.local_part).substr(0, 3), "SRS");
+}
+
 void ApplyMessageRules(const PolicySettings& policy, const smtp::ClientFacts& client,
                        const smtp::Path& sender, smtp::MailDecision* decision) {
   if (policy.rules == nullptr || !decision->trusted) return;
@@ -208,6 +213,9 @@ smtp::RcptDecision Admission::OnRcpt(const smtp::ClientFacts& client, const smtp
     return decision;
   }
   decision = rules->relay.OnRcpt(client, command, IsPostmasterOfHostedDomain(command.recipient));
+  // Only SrsBounces can tell whether the cluster has made such an address.
+  if (decision.refusal && MayBeSrsAddress(rules->policy->settings(), command.recipient))
+    decision.unknown_domain = true;
   if (!decision.refusal && rules->relay.IsTrusted(client))
     Readdress(*rules, client, mail.original_path(), command.recipient, &decision);
   return decision;

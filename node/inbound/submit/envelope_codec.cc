@@ -26,6 +26,7 @@ void EncodeEnvelope(const smtp::Envelope& envelope, const smtp::FinalFacts& fact
                     uint64_t header_bytes, command::Envelope* out) {
   out->set_sender(envelope.reverse_path);
   if (!facts.srs_sender.empty()) out->set_srs_sender(facts.srs_sender);
+  out->set_keeps_sender(facts.keeps_sender);
   for (const smtp::EnvelopeRecipient& recipient : envelope.recipients) {
     command::Recipient& row = *out->add_recipients();
     // Where it goes: the mailbox as received unless policy redirected it (postmaster).

@@ -11,6 +11,7 @@
 #include "node/outbound/bounce/returned_content.h"
 #include "node/replication/groups/body_compression.h"
 #include "queue/dsn/report.h"
+#include "queue/state/forwarded_rows.h"
 #include "smtp/mime/field_text.h"
 #include "smtp/protocol/address.h"
 
@@ -69,7 +70,7 @@ queue::ReportRecipient RecipientOf(const queue::MessageView& message, const Noti
   reply.stage = fact.stage;
   reply.configured = route.kind != NextHopKind::kMx;
   out.topic = ReplyTopicOf(smtp::ClassifyReply(reply, policy.settings().reply_rules));
-  if (is_forwarded) HideTarget(recipient, &out);
+  if (queue::IsPrivateTarget(recipient)) HideTarget(recipient, &out);
   return out;
 }
 

@@ -21,6 +21,7 @@
 #include "node/runtime/dispatch/attempt_judge.h"
 #include "node/runtime/dispatch/dot_notes.h"
 #include "node/runtime/dispatch/failure_stamp.h"
+#include "node/runtime/dispatch/forwarded_attempt.h"
 #include "node/runtime/dispatch/keep_stamp.h"
 #include "node/runtime/dispatch/refusal_reports.h"
 #include "proto/command.pb.h"
@@ -110,7 +111,7 @@ void GroupDuties::OnLeaderChange(bool leads) {
   in_doubt_.OnLeaderChange();
   if (!leads) {
     unreadable_.Clear();
-    null_sender_ = {};
+    sender_retry_ = {};
     for (const auto& [attempt_id, key] : std::exchange(quarantined_, {})) {
       EndGrant(key, attempt_id, queue::AttemptEnded::Kind::kGone, "");
     }
@@ -146,7 +147,7 @@ void GroupDuties::OnEvents(const std::vector<queue::Event>& events) {
     const auto* released = std::get_if<queue::MessageReleased>(&event);
     if (released != nullptr) parts_.notes.Forget(released->message.queue_id);
     if (const auto* gone = std::get_if<queue::MessageEnded>(&event))
-      null_sender_.OnMessageEnded(gone->queue_id);
+      sender_retry_.OnMessageEnded(gone->queue_id);
     const auto* asked = std::get_if<queue::AttemptsAsked>(&event);
     // Not what this leader proposed itself: two units could drive each other round.
     if (asked != nullptr && asked->by_operator) {
@@ -441,8 +442,6 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
     task->source->history = unit.row.sources();
   }
   task->transaction = TransactionOf(view.row.envelope());
-  if (task->is_forwarded && !task->transaction.reverse_path.empty())
-    task->transaction.reverse_path = task->mailer.sender;
   if (const command::Envelope& envelope = view.row.envelope(); !envelope.stream().empty()) {
     task->stream = std::make_shared<StreamAttempt>(StreamAttempt{
         {envelope.auth_user(), envelope.stream(), envelope.mailing(), envelope.bulk()}});
@@ -462,6 +461,7 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
     task->providers.insert(row.providers().begin(), row.providers().end());
   }
   if (task->recipients.empty()) return nullptr;
+  if (task->is_forwarded) SetForwardedEnvelope(view.row.envelope(), task.get());
   split_units_.SkipDeferred(grant.key, &task->recipients);
   for (const queue::rows::BodyRefRow& body : view.row.bodies()) {
     task->bodies.push_back(
@@ -557,7 +557,7 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
     // An older build ends at fields that it does not know.
     if (state_version_ < std::max(2U, parts_.level.agreed())) state_version_ = StateVersion();
     AttemptVerdict verdict = parts_.judge.Judge(*task, *view, state_version_, std::move(facts));
-    null_sender_.OnVerdict(*task, view->row.envelope(), &verdict);
+    sender_retry_.OnVerdict(*task, view->row.envelope(), &verdict);
     if (verdict.ends_backoff) under_way_.AskAgain(found.key, task->destination);
     if (outcomes_.MayReportDelay(*view, task->unit, verdict.report, *parts_.policy.Current())) {
       view = views_.ShowAll(GroupReader(*rows_), *id, parts_.clock.Now());

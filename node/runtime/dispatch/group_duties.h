@@ -48,10 +48,10 @@
 #include "node/runtime/dispatch/leader_lease.h"
 #include "node/runtime/dispatch/message_holds.h"
 #include "node/runtime/dispatch/noted_attempts.h"
-#include "node/runtime/dispatch/null_sender_retry.h"
 #include "node/runtime/dispatch/outcome_writer.h"
 #include "node/runtime/dispatch/recorder.h"
 #include "node/runtime/dispatch/retry_sweep.h"
+#include "node/runtime/dispatch/sender_retry.h"
 #include "node/runtime/dispatch/split_units.h"
 #include "node/runtime/dispatch/suppression_sweep.h"
 #include "node/runtime/dispatch/unit_views.h"
@@ -262,7 +262,7 @@ class GroupDuties {
   // Attempts of this life, from grant to recorded outcome, by attempt id.
   AttemptsUnderWay under_way_;
   SplitUnits split_units_;
-  NullSenderRetry null_sender_;
+  SenderRetry sender_retry_;
   // Granted, and to be held instead of attempted, by attempt id.
   std::map<uint64_t, queue::UnitKey> quarantined_;
   // The attempt that was made alone, while its outcome is recorded. It is still in suspects_gate.

@@ -187,7 +187,7 @@ void GroupDuties::StartAdmitted(const std::shared_ptr<AttemptTask>& task, const 
     FailWithoutAttempt(task, failed_already);
   } else if (const absl::Status routed = parts_.judge.fallbacks().Prepare(*task); !routed.ok()) {
     DeferUnchecked(task, routed);
-  } else if (null_sender_.Prepare(*task)) {
+  } else if (sender_retry_.Prepare(*task)) {
     Launch(task, key);
   } else {
     const UnitViews::View view = task->attempts_before > 0 ? Show(key) : nullptr;

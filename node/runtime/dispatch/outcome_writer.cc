@@ -11,11 +11,20 @@
 #include "node/outbound/limits/route_selector.h"
 #include "node/outbound/outcomes/outcome_rules.h"
 #include "node/runtime/dispatch/keep_stamp.h"
+#include "queue/state/forwarded_rows.h"
 #include "queue/state/queue_state.h"
 #include "smtp/client/answer.h"
 
 namespace holdfast::node {
 namespace {
+
+// The target of an alias is not asked for a success DSN: see forwarded_attempt.h.
+queue::NoticeCause CauseOfDelivery(const queue::MessageView& message, uint32_t recipient,
+                                   const AttemptReport& report) {
+  const command::Recipient& to = message.row.envelope().recipients(static_cast<int>(recipient));
+  return report.dsn_passed_on && !queue::IsPrivateTarget(to) ? queue::NoticeCause::kHandedOn
+                                                             : queue::NoticeCause::kRelayed;
+}
 
 using Kind = queue::RecipientResult::Kind;
 
@@ -290,10 +299,8 @@ MadeOutcome OutcomeWriter::Make(const queue::MessageView& message, uint32_t unit
         }
         break;
       case queue::Judgement::kDelivered:
-        facts.push_back(FactOf(
-            result,
-            report.dsn_passed_on ? queue::NoticeCause::kHandedOn : queue::NoticeCause::kRelayed,
-            host, report.ended));
+        facts.push_back(
+            FactOf(result, CauseOfDelivery(message, result.recipient, report), host, report.ended));
         break;
       case queue::Judgement::kDeferred:
         delayed.push_back(FactOf(result, queue::NoticeCause::kDelayed, host, report.ended));

@@ -6,6 +6,7 @@
 
 #include "node/outbound/bounce/bounce_class.h"
 #include "queue/state/feedback.h"
+#include "queue/state/forwarded_rows.h"
 #include "queue/state/mailings.h"
 #include "smtp/protocol/address.h"
 #include "smtp/protocol/esmtp_params.h"
@@ -69,7 +70,7 @@ void SetEnvelope(const command::Envelope& envelope, MailEvent& event) {
         recipient.address();
     if (!recipient.forwarded_for().empty()) event.add_forwarded_to(recipient.address());
   }
-  if (event.forwarded_to_size() > 0 && !envelope.sender().empty())
+  if (event.forwarded_to_size() > 0 && !queue::KeepsSender(envelope))
     event.set_srs_sender(envelope.srs_sender());
   if (envelope.has_rules()) SetRules(envelope.rules(), event);
   SetOriginalRecipients(envelope, event);

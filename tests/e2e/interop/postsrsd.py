@@ -65,6 +65,8 @@ def postsrsd_reads_our_addresses(world):
         for number, sender in enumerate(senders(1)):
             before = forward_long(sender)
             ours = world.srs_address(f"ours {number}", sender=sender)
+            # PostSRSd writes and reads base64url only from 2.2.6 on.
+            ours = ours[:5] + ours[5:13].translate(str.maketrans("-_", "+/")) + ours[13:]
             # The day may end in between.
             expect(ours in (before, forward_long(sender)), f"{ours}, but PostSRSd makes {before}")
             expect_equal(reverse(ours), reverse(forward(sender)), f"what {ours} stands for")

@@ -350,6 +350,7 @@ export const HELP: Record<string, Record<string, Help>> = {
     ],
     secret: ["Protects those sender addresses against forgery. Use a long random text.", "None"],
     imported_secrets: "After a move from PostSRSd, its secrets keep earlier addresses valid.",
+    own_domains: "If set, your clients' mail from any unknown domain leaves with an SRS sender.",
   },
   RecipientVerification: {
     LIST_ONLY: "Only listed addresses get mail. Without a list, all do.",

@@ -1,4 +1,4 @@
-#include "node/runtime/dispatch/null_sender_retry.h"
+#include "node/runtime/dispatch/sender_retry.h"
 
 #include <gtest/gtest.h>
 
@@ -11,9 +11,9 @@ namespace {
 constexpr char kDsnPostmaster[] = R"(postmaster_address: "ops@relay.test" )";
 constexpr char kDsnProvider[] = R"(routes { destination: "*" next_hop: "[provider.test]:587" } )";
 
-class NullSenderRetryTest : public testing::Test {
+class SenderRetryTest : public testing::Test {
  protected:
-  NullSenderRetryTest() { envelope_.set_is_notice(true); }
+  SenderRetryTest() { envelope_.set_is_notice(true); }
 
   // Returns the attempt's sender, and whether the DSN is due again at once.
   std::string Attempt(int code, smtp::ReplyCause cause = smtp::ReplyCause::kUnknown,
@@ -24,7 +24,10 @@ class NullSenderRetryTest : public testing::Test {
     auto policy = ReadPolicy(policy_);
     EXPECT_TRUE(policy.ok()) << policy.ProblemText("policy");
     task.policy = std::make_shared<PolicySnapshot>(1, std::move(policy.settings));
-    EXPECT_EQ(retry_.Prepare(task), !task.transaction.reverse_path.empty());
+    task.is_forwarded = !envelope_.srs_sender().empty();
+    task.transaction.reverse_path = task.mailer.sender = envelope_.srs_sender();
+    const bool is_extra = retry_.Prepare(task);
+    EXPECT_TRUE(task.is_forwarded || is_extra == !task.transaction.reverse_path.empty());
     AttemptVerdict verdict;
     verdict.recipients = {{code < 500 ? OutcomeRule::kTemporary : OutcomeRule::kPermanent}};
     smtp::RecipientOutcome& one = verdict.report.outcomes.emplace_back();
@@ -42,10 +45,10 @@ class NullSenderRetryTest : public testing::Test {
   const queue::QueueId id_ = queue::QueueId::FromParts(1, 2, 3);
   std::string policy_ = std::string(kDsnPostmaster) + kDsnProvider;
   command::Envelope envelope_;
-  NullSenderRetry retry_;
+  SenderRetry retry_;
 };
 
-TEST_F(NullSenderRetryTest, ARefusedDsnIsSentFromThePostmasterUntilThatIsRefusedToo) {
+TEST_F(SenderRetryTest, ARefusedDsnIsSentFromThePostmasterUntilThatIsRefusedToo) {
   EXPECT_EQ(Attempt(451), "<>");
   EXPECT_EQ(Attempt(554), "<> again");
   EXPECT_EQ(Attempt(451), "<ops@relay.test>");
@@ -56,7 +59,7 @@ TEST_F(NullSenderRetryTest, ARefusedDsnIsSentFromThePostmasterUntilThatIsRefused
   EXPECT_EQ(Attempt(554), "<> again");
 }
 
-TEST_F(NullSenderRetryTest, OnlyARefusalThatMayConcernTheNullSenderOfOurDsnCounts) {
+TEST_F(SenderRetryTest, OnlyARefusalThatMayConcernTheNullSenderOfOurDsnCounts) {
   EXPECT_EQ(Attempt(550, smtp::ReplyCause::kNoSuchRecipient), "<>");
   EXPECT_EQ(Attempt(550, smtp::ReplyCause::kClientAddress), "<>");
   envelope_.set_is_notice(false);
@@ -67,7 +70,24 @@ TEST_F(NullSenderRetryTest, OnlyARefusalThatMayConcernTheNullSenderOfOurDsnCount
   EXPECT_EQ(Attempt(550, smtp::ReplyCause::kPolicy, smtp::Phase::kMail), "<> again");
 }
 
-TEST_F(NullSenderRetryTest, ThePolicyChoosesTheSender) {
+TEST_F(SenderRetryTest, AnUnusualSrsSenderIsReplacedForAllFurtherAttempts) {
+  using enum smtp::ReplyCause;
+  envelope_.set_is_notice(false);
+  envelope_.set_sender("joe@far.test");
+  envelope_.set_srs_sender("SRS0=short@fwd.test");
+  EXPECT_EQ(Attempt(550, kSender, smtp::Phase::kMail), "<SRS0=short@fwd.test>");
+  for (const std::string& local_part : {std::string(65, 'x'), std::string("SRS0=a/b")}) {
+    const std::string sender = "<" + local_part + "@fwd.test>";
+    envelope_.set_srs_sender(local_part + "@fwd.test");
+    EXPECT_EQ(Attempt(550, kContent), sender);
+    EXPECT_EQ(Attempt(501, kUnknown, smtp::Phase::kRcpt), sender + " again");
+    for (const int code : {451, 550, 550})
+      EXPECT_EQ(Attempt(code, kSender, smtp::Phase::kMail), "<postmaster@fwd.test>");
+    retry_.OnMessageEnded(id_);
+  }
+}
+
+TEST_F(SenderRetryTest, ThePolicyChoosesTheSender) {
   const std::string usual = std::exchange(policy_, kDsnProvider);
   EXPECT_EQ(Attempt(554), "<>");
   policy_ = usual + R"(notices { report_sender: "<>" })";
