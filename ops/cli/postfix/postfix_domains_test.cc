@@ -57,10 +57,21 @@ TEST(PostfixGatewayTest, AWholeOutsideDomainIsNoTarget) {
   EXPECT_THAT(NotPossibleOf(result, "@corp.example"), HasSubstr("reaches only the targets"));
 }
 
+TEST(PostfixGatewayTest, PostSrsdsDatabaseIsReported) {
+  const PostfixImport result = ImportGateway(
+      "sender_canonical_maps = socketmap:unix:srs:forward",
+      {{"/etc/postsrsd.conf", "domains-file = \"/d\"\noriginal-envelope = database\n"},
+       {"/d", "# Ours\none.example\ntwo.example\n"}});
+  EXPECT_THAT(NotPossibleOf(result, "sender_canonical_maps"), HasSubstr("get 550"));
+  EXPECT_THAT(result.policy, HasSubstr("forwarding { domain: \"one.example\""));
+  EXPECT_THAT(result.policy, HasSubstr("own_domains: \"two.example\""));
+}
+
 TEST(PostfixGatewayTest, BothVersionsOfPostSrsdAreConverted) {
   const std::map<std::string, std::string> files = {
       {"/etc/default/postsrsd",
-       "#SRS_DOMAIN=no.example\nSRS_DOMAIN=one.example\nSRS_FORWARD_PORT=7001\n"},
+       "#SRS_DOMAIN=no.example\nSRS_DOMAIN=one.example\nSRS_FORWARD_PORT=7001\n"
+       "SRS_EXCLUDE_DOMAINS=\".one.example,a.example\"\n"},
       {"/etc/postsrsd.secret", "first\n\nsecond\n"},
       {"/etc/postsrsd.conf",
        "domains = {\n  \"two.example\", \"b.example\" }\nsecrets-file = \"/s\"\n"}};
@@ -76,6 +87,9 @@ TEST(PostfixGatewayTest, BothVersionsOfPostSrsdAreConverted) {
       "socketmap:unix:srs:reverse",
       files);
   EXPECT_THAT(second.policy, HasSubstr("domain: \"two.example\""));
+  EXPECT_THAT(first.policy, HasSubstr(R"(own_domains: "one.example" own_domains: ".one.example" )"
+                                      R"(own_domains: "a.example" })"));
+  EXPECT_THAT(second.policy, HasSubstr(R"(own_domains: "two.example" own_domains: "b.example" })"));
   EXPECT_THAT(second.secret_commands, Contains("sed -n 1p '/s' | holdfast secret set srs"));
   for (const PostfixImport& result : {first, second}) {
     EXPECT_EQ(result.policy.find("held.invalid"), std::string::npos) << result.policy;

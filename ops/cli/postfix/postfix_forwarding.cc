@@ -6,10 +6,12 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "node/config/written_names.h"
 
 namespace holdfast::cli {
 namespace {
@@ -18,24 +20,30 @@ constexpr std::string_view kForwardingSubject =
     "Forwarded mail gets a sender at this domain, whose MX and SPF records must name the nodes.";
 constexpr size_t kPostSrsdSecretsMax = 8;  // The limit of the policy.
 
-using PostSrsdSettings = std::map<std::string, std::string, std::less<>>;
+using PostSrsdSettings = std::map<std::string, std::vector<std::string>, std::less<>>;
 
-// Both versions write NAME = VALUE. Of a list, only the first item is kept.
+std::vector<std::string> PostSrsdWords(std::string_view line) {
+  return absl::StrSplit(ToAbsl(line.substr(0, line.find('#'))), absl::ByAnyChar(" \t\r\"'{},;"),
+                        absl::SkipEmpty());
+}
+
+// Both versions write NAME = VALUE. A list may continue on further lines.
 PostSrsdSettings ReadPostSrsdSettings(std::initializer_list<const char*> paths,
                                       const ReadPostfixFile& read) {
   PostSrsdSettings settings;
   for (const char* const path : paths) {
-    std::string name;  // Whose value has not been found yet.
+    std::string name;
     const std::string text = read(path).value_or("");
     for (const absl::string_view whole : absl::StrSplit(text, '\n')) {
       std::string_view line(whole.data(), std::min(whole.find('#'), whole.size()));
       if (const size_t equals = line.find('='); equals != std::string_view::npos) {
         name = Trimmed(line.substr(0, equals));
         line.remove_prefix(equals + 1);
+        settings.erase(name);
       }
-      const std::vector<std::string> words =
-          absl::StrSplit(ToAbsl(line), absl::ByAnyChar(" \t\r\"'{},"), absl::SkipEmpty());
-      if (!words.empty() && !name.empty()) settings[std::exchange(name, "")] = words.front();
+      for (std::string& word : PostSrsdWords(line)) {
+        if (!name.empty()) settings[name].push_back(std::move(word));
+      }
     }
     if (!settings.empty()) break;
   }
@@ -45,9 +53,42 @@ PostSrsdSettings ReadPostSrsdSettings(std::initializer_list<const char*> paths,
 std::string FirstOf(const PostSrsdSettings& settings, std::initializer_list<const char*> names,
                     std::string_view otherwise) {
   for (const char* const name : names) {
-    if (const auto found = settings.find(name); found != settings.end()) return found->second;
+    if (const auto found = settings.find(name); found != settings.end())
+      return found->second.front();
   }
   return std::string(otherwise);
+}
+
+std::vector<std::string> PostSrsdOwnDomains(const PostSrsdSettings& settings,
+                                            const ReadPostfixFile& read) {
+  std::vector<std::string> domains;
+  for (const char* const name : {"SRS_EXCLUDE_DOMAINS", "domains"}) {
+    if (const auto found = settings.find(name); found != settings.end())
+      domains.insert(domains.end(), found->second.begin(), found->second.end());
+  }
+  const std::string path = FirstOf(settings, {"domains-file"}, "");
+  const std::string text = path.empty() ? "" : read(path).value_or("");
+  for (const absl::string_view line : absl::StrSplit(text, '\n')) {
+    for (std::string& word : PostSrsdWords({line.data(), line.size()}))
+      domains.push_back(std::move(word));
+  }
+  return domains;
+}
+
+// The field of `forwarding` with which every other sender is rewritten, as PostSRSd does.
+std::string OwnDomainsText(const PostfixContext& context, const PostSrsd& postsrsd,
+                           const std::string& srs_domain) {
+  std::string text = format(" own_domains: {}", PostfixQuoted(srs_domain));
+  std::set<std::string> known = {srs_domain};
+  for (const std::string& one : postsrsd.own_domains) {
+    if (!node::WrittenDomain(one.substr(one.starts_with('.') ? 1 : 0))) {
+      context.notes.NotPossible(
+          postsrsd.from, format("`{}` among PostSRSd's domains is no domain, and is omitted", one));
+    } else if (known.insert(one).second) {
+      text += format(" own_domains: {}", PostfixQuoted(one));
+    }
+  }
+  return text;
 }
 
 }  // namespace
@@ -79,7 +120,11 @@ std::optional<PostSrsd> TakePostSrsd(std::vector<PostfixEntry>* main, const Read
                                         "/usr/local/etc/postsrsd.conf"},
                                        read)
                 : first;
-  found->domain = FirstOf(settings, {"SRS_DOMAIN", "srs-domain", "domains"}, "");
+  found->domain = FirstOf(settings, {"SRS_DOMAIN", "srs-domain"}, "");
+  found->own_domains = PostSrsdOwnDomains(settings, read);
+  if (is_second && found->domain.empty() && !found->own_domains.empty())
+    found->domain = found->own_domains.front();
+  found->uses_database = FirstOf(settings, {"original-envelope"}, "") == "database";
   found->secrets_file = FirstOf(settings, {"SRS_SECRET", "secrets-file"}, "/etc/postsrsd.secret");
   return found;
 }
@@ -105,10 +150,12 @@ std::vector<std::string> WritePostfixForwarding(const PostfixContext& context,
           from,
           format("PostSRSd's domain was not found, so `forwarding` has its default, {}", domain));
     }
-    context.notes.Differs(
-        {"PostSRSd", "", "", 0},
-        "only incoming mail for an alias gets an SRS sender; the mail of your own "
-        "clients keeps its sender");
+    if (postsrsd->uses_database) {
+      context.notes.NotPossible(
+          from,
+          "PostSRSd has `original-envelope = database`, so bounces to the addresses that it has "
+          "made get 550; change that to `embedded` three weeks before you switch");
+    }
     const std::string secrets = context.read(postsrsd->secrets_file).value_or("?");
     const std::vector<std::string> lines = absl::StrSplit(secrets, '\n');
     for (size_t i = 0; i < lines.size() && commands.size() < kPostSrsdSecretsMax; ++i) {
@@ -123,9 +170,11 @@ std::vector<std::string> WritePostfixForwarding(const PostfixContext& context,
   context.notes.Differs(
       {"forwarding domain", "", "", 0},
       format(
-          "mail to be forwarded is quarantined if its From field has the registered domain of {} "
-          "and its sender does not pass SPF there; a separate domain in `forwarding` avoids that",
+          "forwarded mail whose From field has the registered domain of {} keeps its sender, and "
+          "is quarantined if that is in the same domain but does not pass SPF; a separate domain "
+          "in `forwarding` avoids both",
           domain));
+  if (postsrsd) imported += OwnDomainsText(context, *postsrsd, domain);
   context.policy.Add(
       kForwardingSubject,
       format("forwarding {{ domain: {} secret: \"srs\"{} }}", PostfixQuoted(domain), imported),

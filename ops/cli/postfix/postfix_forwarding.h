@@ -16,6 +16,8 @@ struct PostSrsd {
   PostfixEntry from;   // The setting with its forward table.
   std::string domain;  // Empty: its configuration was not found, or leaves the default.
   std::string secrets_file;
+  std::vector<std::string> own_domains = {};  // Whose senders it leaves unchanged.
+  bool uses_database = false;                 // Its addresses do not contain the original sender.
 };
 
 // Removes its tables from the canonical maps in `main`, where they would count as unreadable.
