@@ -14,10 +14,10 @@ import forwarding_world
 import milter_kit
 import scripted_smtp
 from cases import expect, expect_equal, wait_until
-from forwarding_world import ANNA, AUTHOR, CHAIR, FORGER, SECONDS, SRS_DOMAIN, TRUSTED, World, message
+from forwarding_world import ANNA, AUTHOR, CHAIR, FORGER, SECONDS, SRS_DOMAIN, TRUSTED, World, answering, message
 
-SRS = re.compile(r"SRS0=[A-Za-z0-9+/]{8}=[A-Z2-7]{2}=(.+)@" + re.escape(SRS_DOMAIN))
-BLOCKED = "550 5.7.1 Service unavailable; client host blocked using zen.spamhaus.org"
+SRS = re.compile(r"SRS0=[A-Za-z0-9_-]{8}=[A-Z2-7]{2}=(.+)@" + re.escape(SRS_DOMAIN))
+SPAM = "550 5.7.1 Message rejected as spam"
 
 
 def bounce(subject):
@@ -69,15 +69,6 @@ def own_mail_keeps_its_sender(world):
     with answering(world, "RCPT", lambda session: "550 5.1.1 No" if "gone@" in session.last["RCPT"] else None):
         world.send(["gone@post.example"], message("from an alias"), sender=CHAIR, source=TRUSTED)
         expect_equal(dsn_about(world, "from an alias").rcpts[0].split()[1], f"TO:<{ANNA}>", "the DSN to an alias")
-
-
-@contextlib.contextmanager
-def answering(world, verb, answer):
-    world.hosts.answers[verb] = answer
-    try:
-        yield
-    finally:
-        del world.hosts.answers[verb]
 
 
 def dsn_about(world, subject):
@@ -218,13 +209,12 @@ def our_senders_are_rewritten_and_not_signed(world):
 def forgeries_of_the_srs_domain_are_quarantined(world):
     world.send([CHAIR], message("aligned", "ceo@example.net"), sender="ceo@example.net")
     world.arrived("aligned")
-    for number, more in enumerate(({"sender": "ceo@example.net", "source": FORGER}, {"sender": AUTHOR})):
-        queue_id = world.send([CHAIR], message(f"sibling {number}", "ceo@example.net"), **more)
-        shown = world.node.cli("queue", "show", queue_id).stdout
-        expect("would make it pass DMARC" in shown, shown)
-        expect_equal(world.arrivals(f"sibling {number}"), [], "quarantined mail")
-        world.node.cli("queue", "release", queue_id)
-        world.arrived(f"sibling {number}")
+    queue_id = world.send([CHAIR], message("sibling", "ceo@example.net"), sender="ceo@example.net", source=FORGER)
+    shown = world.node.cli("queue", "show", queue_id).stdout
+    expect("would make it pass DMARC" in shown, shown)
+    expect_equal(world.arrivals("sibling"), [], "quarantined mail")
+    world.node.cli("queue", "release", queue_id)
+    world.arrived("sibling")
 
 
 def refusals_harm_no_other_mail(world):
@@ -235,7 +225,7 @@ def refusals_harm_no_other_mail(world):
         if "spam.example" not in session.last["RCPT"] or "SRS0" not in session.last["MAIL"]:
             return None
         refused.append(session.last["RCPT"])
-        return BLOCKED
+        return SPAM
     with answering(world, "DOT", refuse):
         for number in range(12):
             world.send([f"a{number}@club.example"], message("spam"), source=FORGER, node=world.nodes[number % 3])

@@ -47,10 +47,21 @@ def message(subject, author=AUTHOR):
     return f"From: <{author}>\r\nSubject: {subject}\r\n\r\nHello\r\n".encode()
 
 
+@contextlib.contextmanager
+def answering(world, verb, answer):
+    world.hosts.answers[verb] = answer
+    try:
+        yield
+    finally:
+        del world.hosts.answers[verb]
+
+
 class World:
-    def __init__(self, stack, folder, nodes=3, policy=""):
+    def __init__(self, stack, folder, nodes=3, policy="", program="node/holdfastd"):
+        """`program` is that of a single node."""
         self.folder, self.zone = folder, make_zone()
         self.hosts = stack.enter_context(scripted_smtp.Host("0.0.0.0"))
+        self.hosts.keywords += ("DSN",)
         self.dns = stack.enter_context(dns_responder.Responder(self.zone))
         if not (folder / "secrets.key").exists():
             tools.create_secrets_key(folder / "secrets.key")
@@ -62,6 +73,7 @@ class World:
                          f'postmaster_address: "operator@corp.example"\nrecipient_delimiter: "+"\n{policy}')
         if nodes == 1:
             self.nodes = [stack.enter_context(harness.Node(options))]
+            self.nodes[0].program = program
             self.nodes[0].start()
         else:
             self.cluster = stack.enter_context(refusal_world.Nodes(options))
@@ -101,11 +113,11 @@ class World:
                    "all nodes have the policy")
 
     @contextlib.contextmanager
-    def transaction(self, sender, node=None, source=GENUINE):
+    def transaction(self, sender, node=None, source=GENUINE, options=()):
         with smtplib.SMTP("127.0.0.1", (node or self.node).smtp_port, "client.test", SECONDS, (source, 0)) as client:
             client.ehlo()
             # MAIL is deferred for a moment after a node has failed.
-            wait_until(lambda: client.mail(sender)[0] == 250, SECONDS, "MAIL is accepted", 0.5)
+            wait_until(lambda: client.mail(sender, options)[0] == 250, SECONDS, "MAIL is accepted", 0.5)
             yield client
 
     def offer(self, recipients, content=None, sender=AUTHOR, **where):
