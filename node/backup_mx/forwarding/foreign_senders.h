@@ -2,10 +2,10 @@
 // A trusted client may pass on other people's mail, as a spam filter in front of the relay or a
 // mailbox server with forwarding does. Such mail fails SPF unless it gets an SRS sender too.
 //
-// A sender is our own if its domain is hosted, relayed, signed or in `own_domains`, if a route names
-// it, or if it has the organizational domain of the relay's names, postmaster or SRS domain. That
-// can miss an own domain. So unless the policy has `own_domains`, only the targets of aliases are
-// forwarded, and only for clients without a login.
+// A sender is our own if its domain is hosted, relayed, signed or in `own_domains`, if a route
+// names it, or if it has the organizational domain of the relay's names, postmaster or SRS domain.
+// That can miss an own domain. So unless the policy has `own_domains`, only the targets of aliases
+// are forwarded, and only for clients without a login.
 // Threads: pure functions.
 #pragma once
 

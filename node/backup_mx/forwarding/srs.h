@@ -44,8 +44,8 @@ std::string EncodeSrs(const smtp::Path& sender, std::string_view secret, absl::T
                       SrsAlphabet alphabet);
 
 // The sender that an unquoted local part stands for. Letter case and the alphabet do not matter to
-// the hash. nullopt: no key has made it, it is older than `lifetime` or dated more than a day ahead,
-// or it refers to PostSRSd's database.
+// the hash. nullopt: no key has made it, it is older than `lifetime` or dated more than a day
+// ahead, or it refers to PostSRSd's database.
 std::optional<smtp::Path> DecodeSrs(std::string_view local_part, std::span<const SrsKey> keys,
                                     absl::Time now, absl::Duration lifetime);
 

@@ -29,11 +29,14 @@ bool HasSentContent(const AttemptReport& report) {
   });
 }
 
-// A repeat of such forwarded mail would only harm the reputation of a second address.
-bool RefusesContentOrAuthor(const smtp::RecipientOutcome& one) {
-  const smtp::ReplyCause cause = one.answer.meaning.cause;
-  return cause == smtp::ReplyCause::kContent ||
-         (cause == smtp::ReplyCause::kSenderDomain && one.phase > smtp::Phase::kData);
+bool NeedsEvidence(const AttemptTask& task, const smtp::RecipientOutcome& one) {
+  const smtp::ReplyMeaning& meaning = one.answer.meaning;
+  if (!one.answer.from_remote || one.answer.code < 400 || meaning.rule) return false;
+  const bool is_of_message =
+      meaning.cause == smtp::ReplyCause::kContent ||
+      (meaning.cause == smtp::ReplyCause::kSenderDomain && one.phase > smtp::Phase::kData);
+  // A repeat of such forwarded mail would only harm the reputation of a second address.
+  return !task.is_forwarded || !is_of_message;
 }
 
 bool HasRule(const AttemptVerdict& verdict, OutcomeRule rule) {
@@ -168,10 +171,7 @@ absl::Duration UnprovenMail::NextLook(const PathView& view, absl::Time since) co
 void UnprovenMail::AddFacts(const AttemptTask& task, const queue::rows::UnitRow& unit,
                             AttemptFacts* facts) const {
   const AttemptReport& report = facts->report;
-  const auto is_refused = [&task](const auto& one) {
-    return one.answer.from_remote && one.answer.code >= 400 && !one.answer.meaning.rule &&
-           !(task.is_forwarded && RefusesContentOrAuthor(one));
-  };
+  const auto is_refused = [&task](const auto& one) { return NeedsEvidence(task, one); };
   if (std::ranges::none_of(report.outcomes, is_refused) || ShowsAcceptance(task, report)) return;
   const PathView view = evidence_.ViewOf(task);
   if (view.kind < HopKind::kMx) return;

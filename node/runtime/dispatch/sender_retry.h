@@ -31,7 +31,7 @@ class SenderRetry {
  public:
   static constexpr size_t kUnitsMax = 100'000;
 
-  // Just before an attempt, whose sender it may change. Returns whether the attempt is the extra one.
+  // Just before an attempt, whose sender it may change. Returns whether it is the extra one.
   bool Prepare(AttemptTask& task) const;
   // Defers the refusals that call for the other sender, and makes the mail due.
   void OnVerdict(const AttemptTask& task, const command::Envelope& envelope,
