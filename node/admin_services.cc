@@ -358,10 +358,11 @@ void AdminServices::AddServices() {
   AddAccounts();
   questions_context_ =
       node_.shutdown.Make<ThreadContext>(StopPhase::kAdmin, "hf-questions", kQuestionsMax);
-  AddDiagnosticServices({node_.env(), *queue_, *node_.relay, *node_.host, *node_.store, node_.room,
-                         *questions_context_, node_.dkim_keys, settings_, node_.history.history(),
-                         node_.history.rejections()},
-                        &services_);
+  AddDiagnosticServices(
+      {node_.env(), *queue_, *node_.relay, *node_.host, *node_.store, node_.room,
+       *questions_context_, node_.dkim_keys, settings_, node_.forwarding->forwarder,
+       node_.history.history(), node_.history.rejections()},
+      &services_);
   services_.push_back(MakeDebugService({node_.env(), node_.watches}, node_.room.gate()));
   for (auto& service : node_.domains->Services(*readiness_))
     services_.push_back(std::move(service));

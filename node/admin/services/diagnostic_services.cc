@@ -25,7 +25,9 @@ void AddDiagnosticServices(const DiagnosticParts& parts,
   const MailImport::Parts import{{parts},
                                  [&relay = parts.relay] { return relay.submit().NextQueueId(); },
                                  parts.settings.storage.compress_bodies,
-                                 parts.store.identity().cluster_id};
+                                 parts.store.identity().cluster_id,
+                                 parts.relay.tables().reader(),
+                                 parts.forwarder};
   services->push_back(MakeContentService({parts, parts.queue, mail, import}));
   services->push_back(MakeExplainService(
       {parts, parts.queue, explainer, mail, parts.questions, parts.settings, parts.relay.tables()},

@@ -27,6 +27,8 @@ class Service;
 
 namespace holdfast::node {
 
+class Forwarder;
+
 struct DiagnosticParts : NodeEnv {
   const QueueHandlers& queue;
   Relay& relay;
@@ -36,6 +38,7 @@ struct DiagnosticParts : NodeEnv {
   Context& questions;  // See explain_service.h.
   DkimKeys& dkim;
   const NodeSettings& settings;
+  const Forwarder& forwarder;
   History* history = nullptr;  // Null: it is switched off.
   RejectionLog* rejections = nullptr;
 };

@@ -7,11 +7,15 @@
 #include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "node/admin/core/admin_requests.h"
+#include "node/backup_mx/forwarding/forwarder.h"
+#include "node/backup_mx/hosted/alias_expansion.h"
+#include "node/config/mail_rules.h"
 #include "node/config/stream_settings.h"
 #include "node/replication/control/features.h"
 #include "node/replication/groups/body_compression.h"
@@ -295,6 +299,53 @@ absl::StatusOr<bool> MailImport::HasOriginal(const salvage::Mail& mail, absl::Ti
   return true;
 }
 
+absl::Status MailImport::ExpandAliases(command::Enqueue* enqueue) const {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  command::Envelope& envelope = *enqueue->mutable_envelope();
+  const bool is_incoming = envelope.standing() == command::STANDING_STRANGER;
+  ForwardedMessage mail{envelope.sender(), envelope.sender_spf(), {envelope.from_address()}, {}};
+  std::set<std::string> known;
+  for (const command::Recipient& one : envelope.recipients()) known.insert(one.address());
+  google::protobuf::RepeatedPtrField<command::Recipient> given;
+  given.Swap(envelope.mutable_recipients());
+  for (const command::Recipient& one : given) {
+    const smtp::Path address = MailboxPath(one.address());
+    const absl::StatusOr<Resolution> found =
+        ExpandAlias(address, *policy, StoredLists(parts_.tables));
+    if (absl::IsFailedPrecondition(found.status())) {
+      return MakeStatus(absl::StatusCode::kInvalidArgument,
+                        "{} is an invalid alias: {}; correct it, and import the message again",
+                        one.address(), Message(found.status()));
+    }
+    HOLDFAST_RETURN_IF_ERROR(found.status());
+    // An alias that lists itself is a mailbox, and its other targets may have the message already.
+    if (!found->aliased || std::ranges::count(found->targets, address) > 0) {
+      *envelope.add_recipients() = one;
+      continue;
+    }
+    for (command::Recipient& target : RecipientsOf(one, *found, *policy)) {
+      if (!known.insert(target.address()).second) continue;
+      target.clear_forwarded_for();
+      if (is_incoming &&
+          found->outside_domains.contains(MailboxPath(target.address()).domain_key)) {
+        target.set_forwarded_for(found->aliases.front());
+        mail.destinations.push_back(target.destination());
+      }
+      *envelope.add_recipients() = std::move(target);
+    }
+  }
+  if (envelope.ByteSizeLong() > kEnvelopeBytesMax) return EnvelopeTooLarge();
+  if (mail.destinations.empty()) return absl::OkStatus();
+  HOLDFAST_ASSIGN_OR_RETURN(const ForwardedSender sender,
+                            parts_.forwarder.SenderFor(*policy, mail));
+  envelope.set_srs_sender(sender.srs_sender);
+  envelope.set_keeps_sender(sender.keeps_sender);
+  if (enqueue->held() || sender.hold_reason.empty()) return absl::OkStatus();
+  enqueue->set_held(true);
+  enqueue->set_held_reason(sender.hold_reason);
+  return absl::OkStatus();
+}
+
 absl::StatusOr<std::string> MailImport::Enqueue(const salvage::Mail& mail,
                                                 const IdempotencyClaim& claim, const Reader& read,
                                                 absl::Time deadline) const {
@@ -306,6 +357,7 @@ absl::StatusOr<std::string> MailImport::Enqueue(const salvage::Mail& mail,
   command::Command command;
   command::Enqueue& enqueue = *command.mutable_enqueue();
   enqueue = ImportedMessage(mail, parts_.policy.Current()->settings(), now);
+  HOLDFAST_RETURN_IF_ERROR(ExpandAliases(&enqueue));
   if (!parts_.level.Has(Feature::kRules)) {
     command::Envelope& envelope = *enqueue.mutable_envelope();
     envelope.clear_rules();

@@ -35,12 +35,17 @@ absl::StatusOr<salvage::Mail> MergeSalvagedMail(const admin::QueueImportRequest&
 command::Enqueue ImportedMessage(const salvage::Mail& mail, const PolicySettings& policy,
                                  absl::Time now);
 
+class Forwarder;
+class TableReader;
+
 class MailImport {
  public:
   struct Parts : IdempotencyKeys::Parts {
     std::function<std::string()> next_queue_id;
     bool compress_bodies = true;
     std::string cluster_id;
+    const TableReader& tables;
+    const Forwarder& forwarder;
   };
   // Reads the next request of the call; false at the end.
   using Reader = std::function<bool(admin::QueueImportRequest*)>;
@@ -53,6 +58,8 @@ class MailImport {
  private:
   // Whether this cluster has the original message, or had it recently or at an earlier import.
   absl::StatusOr<bool> HasOriginal(const salvage::Mail& mail, absl::Time deadline) const;
+  // Replaces the recipients that are aliases here by their targets, and forwards to outside ones.
+  absl::Status ExpandAliases(command::Enqueue* enqueue) const;
   // Returns the new queue id.
   absl::StatusOr<std::string> Enqueue(const salvage::Mail& mail, const IdempotencyClaim& claim,
                                       const Reader& read, absl::Time deadline) const;
