@@ -143,10 +143,9 @@ def a_single_message_keeps_its_stream(world):
         expect_equal(stream_of(world, address), stream, "the stream")
         expect_equal(world.request("POST", link, b"List-Unsubscribe=One-Click", "", headers=FORM).status, 200, link)
         reports_world.wait_suppressed(world, address)
-        for count, (fields, expected) in enumerate((({}, "delivered"), ({"stream": "bulk"}, "suppressed"),
-                                                    ({"campaign": "spring"}, "suppressed")), 2):
+        for count, fields in enumerate(({}, {"stream": "bulk"}, {"campaign": "spring"}), 2):
             send(world, address, key, **fields)
-            expect_equal(outcome(world, address, count), expected, f"{stream} with {fields}")
+            expect_equal(outcome(world, address, count), "suppressed", f"{stream} with {fields}")
     send(world, "single3@people.test", stream="bulk")
     expect_equal(f"<{world.url()}{paths(world, 'single3@people.test')[1]}>",
                  received(world, "single3@people.test")["List-Unsubscribe"].strip(), "the link in a bulk stream")
