@@ -236,5 +236,14 @@ def the_unsubscribe_link_works(world):
     unsubscribe(world.cluster.nodes[0], "reader", world.old.level_3["link"])
 
 
+def a_manual_suppression_stops_mail_outside_streams(world):
+    """The audit log names the objects of an entry from feature level 5 on."""
+    def is_wide():
+        row, = world.cluster.nodes[0].cli_json("suppression", "show", "manual@people.test")["entries"]
+        return row.get("outside_streams", False)
+    cases.wait_until(lambda: is_wide() == (world.old.level >= 5), SECONDS, "the scope of the row", poll=0.2)
+
+
 CASES = (the_hosted_domain_gets_waiting_and_new_mail, kept_mail_is_redelivered, a_repeated_request_gets_the_old_answer,
-         the_webhook_continues, the_mailings_finish_without_suppressed_recipients, the_unsubscribe_link_works)
+         the_webhook_continues, the_mailings_finish_without_suppressed_recipients, the_unsubscribe_link_works,
+         a_manual_suppression_stops_mail_outside_streams)

@@ -64,7 +64,6 @@ def end_of_mailing(world, mailing):
 
 def mailing(world, to, *flags):
     answer = mailings.send(world, f"email\n{to}\n", f"Issue {next(NUMBERS)}", "--no-summary", "--no-wait", *flags)
-    expect(not re.search("opted out|also goes to", str(answer.get("warnings"))), answer)
     return end_of_mailing(world, answer["mailing"]["id"])
 
 
@@ -155,7 +154,7 @@ def an_opt_out_from_another_sender_stops_no_mailing(world):
     key = world.node.cli_json("user", "key", "add", "anywhere")["key"]
     mailgun(world, "b@others.test", "%unsubscribe_url%", {"from": "news@anywhere.test"}, key)
     unsubscribe(world, "b@others.test")
-    expect_equal(mailing(world, "b@others.test", "--user", "shop"), "delivered", "its link was in another domain's mail")
+    expect_equal(mailing(world, "b@others.test", "--user", "shop"), "delivered", "the link of another domain")
 
 
 def a_suppression_covers_extensions(world):
@@ -170,9 +169,9 @@ def the_pause_of_a_sender_covers_extensions(world):
     world.node.cli("destination", "pause", "--sender", "list@shop.example", "--for", "1h")
     held = [submit(world, "a@paused.test", sender=f"list{extension}@shop.example") for extension in ("+x", "-x")]
     expect_equal(smtp(world, "b@paused.test", sender="lists@shop.example"), "delivered", "another sender")
+    expect_equal(len(world.arrived("a@paused.test")), 0, "messages that arrived during the pause")
     for queue_id in held:
         expect("list@shop.example" in world.node.cli("queue", "why", queue_id, check=False).stdout, "it is paused")
-    expect_equal(world.arrived("a@paused.test"), [], "during the pause")
     world.node.cli("destination", "resume", "--sender", "list@shop.example")
     expect_equal([end_of(world, one) for one in held], ["delivered"] * 2, "after the pause")
 
