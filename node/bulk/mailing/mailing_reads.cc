@@ -92,8 +92,9 @@ admin::Mailing DetailsOfMailing(const MailingParts& parts, const queue::MailingS
   }
   if (const std::shared_ptr<const Pauses> pauses = ReadPauses(*parts.records.Current())) {
     restraints.pause_of = [&, pauses](const std::string& destination) -> std::string {
-      std::vector<const Pause*> found = pauses->OfMailer(
-          {envelope.sender(), envelope.auth_user(), queue::SubqueueOf(envelope)}, destination);
+      std::vector<const Pause*> found =
+          pauses->OfMailer({envelope.sender(), envelope.auth_user(), queue::SubqueueOf(envelope)},
+                           destination, policy.get());
       found.push_back(pauses->HoldingAt(PausedKind::kDestination, destination, now));
       for (const Pause* const pause : found) {
         if (pause == nullptr || !pause->Holds(now)) continue;
