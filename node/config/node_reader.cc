@@ -171,7 +171,7 @@ class NodeReader {
     FitDefaultReserve(path);
   }
 
-  // An explicit reserve is read later. A file system without a size, such as ramfs, changes nothing.
+  // An explicit reserve is read later. A file system without a size (ramfs) changes nothing.
   void FitDefaultReserve(const std::filesystem::path& path) {
     std::error_code error;
     const uint64_t disk_bytes = std::filesystem::space(path, error).capacity;

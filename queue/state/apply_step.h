@@ -131,7 +131,7 @@ class ApplyStep {
   // apply_recipients.cc
   // Those to which the command is restricted; empty: it is for whole messages.
   const google::protobuf::RepeatedField<uint32_t>& NamedRecipients() const;
-  // The wanted units of those recipients, after splitting off any others. A refusal changes nothing.
+  // The wanted units of those recipients, after splitting off others. A refusal changes nothing.
   absl::StatusOr<std::vector<OpenUnit>> TakeNamedUnits(const QueueId& id, MessageRow& message,
                                                        Wanted wanted, int64_t now_us);
   // Returns the part with the named recipients.

@@ -76,7 +76,7 @@ void AddRefusal(std::string_view queue_id, std::string_view reason,
   refusal.set_reason(std::string(reason));
 }
 
-// Removes the messages that the request's filter and `as_of` exclude, beyond what ListMessages() does.
+// Removes the listed messages that the rest of the request's filter, or its `as_of`, excludes.
 void KeepAsked(const QueueQuestion& question, std::vector<queue::MessageView>* messages) {
   const absl::Time as_of = SelectionTime(question.request, question.now);
   KeepSelected(question.request.filter(), question.filter, question.policy, as_of, messages);

@@ -34,7 +34,7 @@ absl::StatusOr<WebhookSecrets> SecretsOfWebhook(const RecordStore& records, cons
 // The stored form at this level. The URL is that of `secrets`.
 RecordEdit WebhookEdit(std::string name, uint64_t expected_version, admin::WebhookRecord webhook,
                        WebhookSecrets secrets, const FeatureLevel& level);
-// Replaces the record, and keeps its secrets and URL. kAborted: it has changed since `row` was read.
+// Replaces the record, but not its secrets and URL. kAborted: it has changed since `row` was read.
 absl::Status SaveWebhook(RecordStore& records, const RecordRow& row,
                          const admin::WebhookRecord& webhook, const ChangeNote& note,
                          absl::Time deadline);

@@ -18,7 +18,7 @@ struct RecordKind {
   // The message in its plaintext part, whose changes the audit log shows. Empty: none are shown.
   std::string_view type = {};
   std::string_view name_prefix = {};  // The row is only for such names.
-  // What the audit log calls the sealed part from its fourth line on. Empty: it is part of the secret.
+  // The audit log's name for the sealed part from its fourth line on. Empty: part of the secret.
   std::string_view sealed_rest = {};
 };
 

@@ -457,7 +457,7 @@ void RunAction(const Action& action, const admin::QueueActionRequest& request, S
   session.FailLate(sum.late_groups());
 }
 
-// Counts the selected messages and asks. The action is then restricted to the mail that was counted.
+// Counts the selected messages and asks. The action then changes only the counted mail.
 bool ConfirmSelection(const Action& action, admin::QueueActionRequest& request, Session& session,
                       CountedPages& counted) {
   admin::QueueActionRequest count = request;

@@ -7,7 +7,6 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
-#include "smtp/mime/address_fields.h"
 #include "smtp/mime/address_list.h"
 
 namespace holdfast::cli {
@@ -168,8 +167,8 @@ void ConvertPostfixDroppedHeaders(const PostfixContext& context, bool has_incomi
   std::string names;
   std::set<std::string> blind_copies;
   for (const std::string& name : SplitPostfixList(context.settings.Value(at.name))) {
-    if (smtp::IsBlindCopyField(name)) {
-      blind_copies.insert(LowerAscii(name));
+    if (const std::string lower = LowerAscii(name); lower == "bcc" || lower == "resent-bcc") {
+      blind_copies.insert(lower);
       continue;
     }
     const std::string alone =
