@@ -33,7 +33,7 @@ def mailbox_of(session):
 def hosting(policy=""):
     """Yields the world and the primary of DOMAIN."""
     answers = {"RCPT": lambda session: None if mailbox_of(session) in MAILBOXES else UNKNOWN,
-               "DOT": lambda session: MAILBOXES[mailbox_of(session)]}
+               "DOT": lambda session: MAILBOXES.get(mailbox_of(session))}
     with scripted_smtp.Host(answers=answers) as primary, \
             World(policy=policy, domains=(), postfix_primary=False, dns=ZONE) as world:
         add(world, DOMAIN, "--primary", primary.hop)
