@@ -117,7 +117,11 @@ def every_kind_of_dsn_is_sent():
 
 
 def replies(world, domain):
-    return [world.rcpt(f"{mailbox}@{domain}")[0] for mailbox in ("ann", "small", "typo")]
+    def final(mailbox):
+        code = world.rcpt(f"{mailbox}@{domain}")[0]
+        return code != 451 and code  # Beyond five probes a second, a client must try again.
+    return [wait_until(lambda one=one: final(one), SECONDS, f"a final reply for {one}", poll=0.2)
+            for one in ("ann", "small", "typo")]
 
 
 def a_domain_without_a_list_is_verified():
