@@ -94,7 +94,8 @@ def rules_lead_to_the_mailboxes(world):
             expect_equal(mailboxes(world, f"SMTP for {name}"), expected, f"by SMTP to {name}")
             answer = world.request("POST", "/v1/mailings", {
                 "from": SENDER, "subject": "x", "text": f"mailing for {name}", "recipients": [f"{name}@people.test"]})
-            wait_until(lambda: mailings.status(world.node, answer.json()["id"])["state"] == "finished", SECONDS, "its end")
+            mailing = answer.json()["mailing"]["id"]
+            wait_until(lambda: mailings.status(world.node, mailing)["state"] == "finished", SECONDS, "its end")
             expect_equal(mailboxes(world, f"mailing for {name}"), expected, f"in a mailing to {name}")
 
 
@@ -149,7 +150,7 @@ def an_invalid_alias_is_an_invalid_row(world):
 
 
 def main():
-    counter = cases.Counter("aliases")
+    counter = cases.from_arguments(__doc__)
     with bulk_world.World() as world, sink.Sink() as world.primary:
         host(world, DOMAIN, ALIASES)
         for case in (a_dsn_reaches_the_mailbox, a_mailing_reaches_the_mailboxes, a_mailings_summary_reaches_the_mailbox,

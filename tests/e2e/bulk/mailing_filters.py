@@ -167,7 +167,7 @@ def a_silent_policy_server_stores_nothing(world):
 
 
 def main():
-    counter = cases.Counter("mailing_filters")
+    counter = cases.from_arguments(__doc__)
     with bulk_world.World() as world, milter_kit.PyMilter("a") as world.milter:
         for case in (equal_requests_are_all_sent, a_milter_rejects_a_mailing_on_every_way,
                      a_milter_sees_the_values_of_each_recipient, accepted_messages_have_the_milters_fields,
