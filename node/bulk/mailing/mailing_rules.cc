@@ -101,8 +101,7 @@ absl::StatusOr<Resolution> MailingRules::Expand(const smtp::Path& address) const
   absl::StatusOr<Resolution> found = ExpandAlias(address, *policy_, StoredLists(tables_));
   if (!absl::IsFailedPrecondition(found.status())) return found;
   // The cause may name other addresses.
-  return absl::InvalidArgumentError(
-      "it leads to an invalid alias; `holdfast recipients check` shows the cause");
+  return absl::InvalidArgumentError("it leads to an invalid alias, which an operator must correct");
 }
 
 absl::Status MailingRules::Readdress(const RecipientActions& actions,

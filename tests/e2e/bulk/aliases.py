@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import email
+import json
 import subprocess
 import sys
 
@@ -125,19 +126,46 @@ def a_redelivery_reaches_the_mailboxes(world):
     expect_equal(mailboxes(world, "second try"), [ANN, BOB], "who gets it")
 
 
-def an_import_reaches_the_mailboxes(world):
-    """A mailbox whose alias adds a copy was expanded when the message was accepted, so it must not be again."""
-    load(world, f"{ALIASES}cem@{DOMAIN} cem@{DOMAIN}, boss@{DOMAIN}\n")
+def import_incoming(world, subject, recipients):
+    """Imports a message that another cluster, which has no aliases, has accepted from an untrusted client."""
+    export = world.folder / subject
     options = dataclasses.replace(harness.NodeOptions(), routes={"*": f"[127.0.0.1]:{harness.free_port()}"})
     with harness.Node(options) as source:
         source.start()
-        milter_kit.queue_id_of(milter_kit.submit(source.smtp_port, b"Subject: salvaged\r\n\r\nHello\r\n",
-                                                 recipients=(TEAM, BOB, f"cem@{DOMAIN}")))
+        content = f"From: <joe@people.test>\r\nSubject: {subject}\r\n\r\nHello\r\n".encode()
+        milter_kit.queue_id_of(milter_kit.submit(source.smtp_port, content, sender="joe@people.test",
+                                                 recipients=recipients))
         source.terminate()
-        subprocess.run([harness.find_binary("node/holdfastd"), "salvage", "--data", source.data, "--into",
-                        world.folder / "export"], check=True, capture_output=True)
-    world.node.cli("queue", "import", str(world.folder / "export"))
+        subprocess.run([harness.find_binary("node/holdfastd"), "salvage", "--data", source.data, "--into", export],
+                       check=True, capture_output=True)
+    path, = export.glob("messages/*.json")
+    mail = json.loads(path.read_text())
+    mail["envelope"]["standing"] = "STANDING_STRANGER"
+    path.write_text(json.dumps(mail))
+    world.node.cli("queue", "import", str(export))
+
+
+def an_import_reaches_the_mailboxes(world):
+    """A mailbox whose alias adds a copy was expanded when the message was accepted, so it must not be again."""
+    load(world, f"{ALIASES}cem@{DOMAIN} cem@{DOMAIN}, boss@{DOMAIN}\n")
+    import_incoming(world, "salvaged", (TEAM, BOB, f"cem@{DOMAIN}"))
     expect_equal(mailboxes(world, "salvaged"), [ANN, BOB, f"cem@{DOMAIN}"], "who gets it")
+
+
+def outside_targets_get_an_srs_sender(world):
+    world.node.cli("secret", "set", "srs", input_text="a secret that is long enough for SRS\n")
+    world.set_policy('forwarding { domain: "fwd.example.net" secret: "srs" }\n'
+                     'domain_profiles { name: "members" forward: true }')
+    world.node.cli("hosted", "add", "--no-check", "members.example", "--primary", "none", "--profile", "members")
+    load(world, f"chair@members.example {ANN}, eva@mail.example\n")
+    import_incoming(world, "forwarded", ("chair@members.example", "reject-gone@people.test"))
+    harness.wait_empty([world.node])
+    world.node.cli("redeliver", "--failed", "--recipient", "reject-gone@people.test", "--include", "told",
+                   "--deliver-to", "chair@members.example")
+    expect_equal([record.sender for record in at_primary(world, "Subject: forwarded")], ["joe@people.test"] * 2,
+                 "the senders at the primary")
+    expect_equal([record.sender[:5] for record in world.wait_for("eva@mail.example", 2)], ["SRS0="] * 2,
+                 "the senders of the import and of the redelivery")
 
 
 def an_invalid_alias_is_an_invalid_row(world):
@@ -157,7 +185,7 @@ def main():
                      a_suppressed_alias_stays_suppressed, rules_lead_to_the_mailboxes,
                      the_postmasters_address_may_be_an_alias, a_milter_adds_an_alias,
                      a_redelivery_reaches_the_mailboxes, an_import_reaches_the_mailboxes,
-                     an_invalid_alias_is_an_invalid_row):
+                     an_invalid_alias_is_an_invalid_row, outside_targets_get_an_srs_sender):
             counter.run(case.__name__.replace("_", " "), case, world)
     return counter.finish()
 

@@ -1,8 +1,10 @@
 """Milters and policy servers check each message of a mailing, and equal requests of providers' clients are all sent."""
 
 import contextlib
+import datetime
 import email
 import json
+import random
 import sys
 import urllib.parse
 
@@ -48,7 +50,7 @@ def expect_refused(answer, status, text):
 
 
 def wait_finished(world):
-    wait_until(lambda: all(one["state"] in ("finished", "draft") for one in
+    wait_until(lambda: all(one["state"] in ("finished", "draft", "cancelled") for one in
                            world.node.cli_json("mailing", "list").get("mailings", [])), SECONDS, "the mailings end")
     harness.wait_empty([world.node])
 
@@ -157,6 +159,27 @@ def a_policy_server_decides_on_each_recipient(world):
         expect_nothing_for(world, "barred")
 
 
+def a_request_of_several_batches_names_and_skips_the_right_row(world):
+    people = [f"many{number}@people.test" for number in range(1100)]
+    body = {"from": SENDER, "subject": "x", "text": "x", "recipients": ["many0@people.test", *people],
+            "start_at": (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)).isoformat()}
+    with policy_kit.Scripted() as server, with_policy(world, policy_kit.server_line("p", server.address)):
+        server.reset(many1050="REJECT")
+        expect_refused(world.request("POST", "/v1/mailings", body), 400, "/recipients/1051")
+        mailing = world.request("POST", "/v1/mailings", {**body, "skip_invalid": True}).json()["mailing"]
+        world.node.cli("mailing", "cancel", mailing["id"])
+        expect_equal(mailing["counts"]["accepted"], 1099, "accepted recipients")
+
+
+def an_attachment_of_several_chunks_passes_unchanged(world):
+    content = random.Random(1).randbytes(3 << 20)
+    (world.folder / "large.bin").write_bytes(content)
+    with with_milter(world):
+        mailings.send(world, mailings.list_of(pair("large")), "large", "--attach", str(world.folder / "large.bin"))
+        message = email.message_from_bytes(world.wait_for(pair("large")[0])[0].content)
+        expect(message["X-Seen-a"] and message.get_payload(1).get_payload(decode=True) == content, "the attachment")
+
+
 def a_silent_policy_server_stores_nothing(world):
     with policy_kit.Scripted() as server, with_policy(world, policy_kit.server_line("p", server.address)):
         server.reset(silent=b"")
@@ -173,6 +196,8 @@ def main():
                      a_milter_sees_the_values_of_each_recipient, accepted_messages_have_the_milters_fields,
                      what_a_mailing_cannot_do_refuses_it, a_filter_for_untrusted_clients_does_not_apply,
                      a_policy_server_decides_on_each_recipient, a_silent_policy_server_stores_nothing,
+                     a_request_of_several_batches_names_and_skips_the_right_row,
+                     an_attachment_of_several_chunks_passes_unchanged,
                      a_milter_that_is_down_does_what_the_policy_says):
             counter.run(case.__name__.replace("_", " "), case, world)
     return counter.finish()
