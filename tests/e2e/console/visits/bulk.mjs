@@ -122,7 +122,8 @@ export const dialogs = {
       "ada has opted out",
     );
     const policy = await node.cli("policy", "show");
-    await node.cli("policy", "apply", "-", { input: `${policy}\nstreams { name: "orders" }\n` });
+    const orders = 'streams { name: "orders" unsubscribe_url: "https://mail.fernway.example" }';
+    await node.cli("policy", "apply", "-", { input: `${policy}\n${orders}\n` });
     for (const [subject, fields, owner] of [
       ["By default", {}, "shop"],
       ["Transactional", { Stream: "orders" }, "shop"],
