@@ -138,20 +138,23 @@ def ends_by_itself() -> None:
 
 def next_hop() -> None:
     """Whatever destinations are reached through it."""
-    with sink_module.Sink() as sink, sink_module.Sink() as other:
-        routes = {"*": f"[127.0.0.1]:{sink.port}", FREE: f"[localhost]:{other.port}"}
+    with sink_module.Sink() as sink, sink_module.Sink(sink_module.SinkOptions(address="127.0.0.2")) as other:
+        routes = {"*": f"[127.0.0.1]:{sink.port}", FREE: f"[127.0.0.2]:{other.port}",
+                  "named.test": f"[localhost]:{sink.port}"}
         with harness.Node(options_for(sink, routes=routes)) as node:
             node.start()
             for next_hop, warns in (("[127.0.0.1]", False), ("misspelt.test", True)):
                 said = node.cli("destination", "pause", "--next-hop", next_hop, "--for", "1h", "--reason", "it moves")
                 expect(("warning: no route" in said.stderr) == warns, f"{said}")
-            for domain in ("a.test", "b.test", FREE):
+            for domain in ("a.test", "b.test", "named.test", FREE):
                 plain_mail.send(node, f"user@{domain}", domain)
             arrived(other, [FREE])
-            expect_none(sink, ["a.test", "b.test"])
+            wait_until(lambda: "is paused" in node.cli("queue", "list", "--to", "@named.test", "-o", "json").stdout,
+                       SECONDS, "a name that has the paused address")
+            expect_none(sink, ["a.test", "b.test", "named.test"])
             expect("next hop 127.0.0.1" in node.cli("queue", "list").stdout, "the list does not say why")
             node.cli("destination", "resume", "--next-hop", "127.0.0.1")
-            arrived(sink, ["a.test", "b.test"])
+            arrived(sink, ["a.test", "b.test", "named.test"])
 
 
 def time_stands_still() -> None:
