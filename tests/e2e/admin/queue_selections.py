@@ -150,9 +150,9 @@ def spared_recipients_get_their_mail(world):
     world.queue("remove", "--recipient", removed)
     world.queue("bounce", "--recipient", bounced)
     resume(world)
-    [dsn] = world.wait_for(bulk_world.SENDER)
     wait_until(world.node.queue_empty, SECONDS, "the queue is empty")
     expect_equal(arrivals(world, "spared.test"), [kept, far], "the deliveries")
+    [dsn] = world.arrived(bulk_world.SENDER)
     reported = [line for line in dsn.content.decode().splitlines() if line.startswith("Final-Recipient")]
     expect(len(reported) == 1 and bounced in reported[0], f"{reported}")
     world.node.cli("redeliver", queue_id, "--removed")
@@ -194,16 +194,17 @@ def a_purge_keeps_other_dead_letters(world):
 
 def main():
     counter = cases.from_arguments(__doc__)
-    for level, program in ((8, upgrades.TODAY), (7, upgrades.LEVEL_7)):
-        with World(program, routes={"mail.far.example": "[127.0.0.2]:2525"}) as world:
-            world.node.cli("destination", "pause", "--all", "--for", "1h")
-            for command in COMMANDS:
-                counter.run(f"level {level}: {command} with every selector", every_selector, world, level, command)
     with sink_module.Sink() as other, World(routes={"other.example": f"[127.0.0.1]:{other.port}"}) as world:
         counter.run("spared recipients get their mail", spared_recipients_get_their_mail, world)
         counter.run("a rerouted copy travels alone", a_rerouted_copy_travels_alone, world, other)
         counter.run("a hold stops only its recipients", a_hold_stops_only_its_recipients, world)
         counter.run("a purge keeps other dead letters", a_purge_keeps_other_dead_letters, world)
+    for level, program in ((8, upgrades.TODAY), (7, upgrades.LEVEL_7)):
+        with (sink_module.Sink(sink_module.SinkOptions(address="127.0.0.2")) as far,
+              World(program, routes={"mail.far.example": f"[127.0.0.2]:{far.port}"}) as world):
+            world.node.cli("destination", "pause", "--all", "--for", "1h")
+            for command in COMMANDS:
+                counter.run(f"level {level}: {command} with every selector", every_selector, world, level, command)
     return counter.finish()
 
 
