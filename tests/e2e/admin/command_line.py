@@ -12,6 +12,7 @@ import sys
 
 import cases
 import harness
+import plain_mail
 import sink as sink_module
 from cases import expect, expect_equal, wait_until
 
@@ -262,6 +263,20 @@ def mail_that_arrives_during_the_question_is_spared(node, _):
     expect("removed 1 message" in shown and queued_for(node, "a@late.example"), shown)
 
 
+def mail_that_begins_to_match_during_the_question_is_spared(node, _):
+    """The count takes two calls."""
+    node.cli("destination", "pause", "counted.example", "--for", "1h")
+    plain_mail.send_many(node, "counted.example", 1010)
+    node.cli("queue", "hold", "--destination", "counted.example")
+    queue_mail(node, "late@counted.example")
+    [late] = queued_for(node, "late@counted.example")
+    _, shown = on_terminal(node, "queue", "remove", "--destination", "counted.example", "--state", "held", "--purge",
+                           typed="y", when_asked=lambda: node.cli("queue", "hold", late))
+    expect_equal(queued_for(node, "@counted.example"), [late], shown)
+    audit = node.cli("audit", "list", "--verb", "queue remove").stdout
+    expect("--state held --purge: 1010 messages" in audit, audit)
+
+
 def other_irreversible_commands_ask(node, sink):
     file = node.directory / "list.csv"
     file.write_text("email\na@list.example\nb@list.example\n")
@@ -304,7 +319,8 @@ def main():
                      apply_asks_before_a_removal, a_fragment_closes_no_port_unasked,
                      a_fragment_removes_no_route_unasked, the_help_names_the_exit_code_of_a_kept_secret,
                      regular_spellings_are_accepted, ending_mail_by_a_selection_needs_confirmation,
-                     mail_that_arrives_during_the_question_is_spared, other_irreversible_commands_ask):
+                     mail_that_arrives_during_the_question_is_spared,
+                     mail_that_begins_to_match_during_the_question_is_spared, other_irreversible_commands_ask):
             counter.run(case.__name__.replace("_", " "), case, node, sink)
     return counter.finish()
 

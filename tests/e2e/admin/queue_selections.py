@@ -39,6 +39,7 @@ SELECTORS = (
     (f"--user {bulk_world.USER} --destination .far.example", OWN, (EVE,)),
     (f"--destination .far.example --recipient {ANN}", (), ()),
 )
+LEVEL_7_SELECTORS = 7  # The others select whole messages at any level, or combine these.
 
 
 class World(bulk_world.World):
@@ -126,7 +127,7 @@ def check_command(world, level, command, selector, send_at):
 
 def every_selector(world, level, command):
     later = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=3)
-    for selector in SELECTORS:
+    for selector in SELECTORS if level >= 8 else SELECTORS[:LEVEL_7_SELECTORS]:
         world.queue("remove", "--all", "--purge")
         check_command(world, level, command, selector, later.strftime("%Y-%m-%dT%H:%M:%SZ"))
 
