@@ -284,11 +284,10 @@ TEST_F(CliTest, ActionsInJsonAddUpAllCalls) {
   AddMessages(5);
   const Ran ran = Run({"queue", "hold", "--all", "--reason", "x", "--output", "json"});
   EXPECT_EQ(ran.out,
-            "{\"messages_touched\":\"5\",\"recipients_touched\":\"5\",\"queue_ids\":["
-            "\"01AAAAAAAAAAAA10\",\"01AAAAAAAAAAAA11\",\"01AAAAAAAAAAAA12\",\"01AAAAAAAAAAAA13\","
-            "\"01AAAAAAAAAAAA14\"],\"refused\":[],\"next_cursor\":\"\",\"late_groups\":[],"
-            "\"kept_seconds\":0,\"skipped_quarantined\":\"0\",\"skipped_scheduled\":\"0\","
-            "\"mailings\":[]}\n");
+            R"({"messages_touched":"5","recipients_touched":"5","queue_ids":["01AAAAAAAAAAAA10",)"
+            R"("01AAAAAAAAAAAA11","01AAAAAAAAAAAA12","01AAAAAAAAAAAA13","01AAAAAAAAAAAA14"],)"
+            R"("refused":[],"next_cursor":"","late_groups":[],"kept_seconds":0,)"
+            "\"skipped_quarantined\":\"0\",\"skipped_scheduled\":\"0\",\"mailings\":[]}\n");
 }
 
 TEST_F(CliTest, GroupsThatTheNodeDoesNotKnowAllOfAreNamed) {

@@ -476,6 +476,18 @@ bool ConfirmSelection(const Action& action, admin::QueueActionRequest& request, 
   return Confirm(session, format("{} {}", action.question, TouchedText(sum)));
 }
 
+std::string FooterOf(const Action& action) {
+  return format(
+      "--destination, --recipient and --next-hop select only the matching recipients of a "
+      "message.\n"
+      "Examples:\n"
+      "  holdfast queue {0} 01J9ABCDEFGHJKMN{2}{1}\n"
+      "  holdfast queue {0} --destination example.com{2}{1}\n"
+      "  holdfast queue {0} --all{2} --dry-run",
+      action.name, action.needs_reason ? " --reason \"asked by Alice\"" : "",
+      action.needs_target ? " --via other.example" : "");
+}
+
 void AddAction(CLI::App* queue, const Action& action, Session& session) {
   CLI::App* const verb = queue->add_subcommand(action.name, action.text);
   const auto choice = std::make_shared<Choice>();
@@ -506,15 +518,7 @@ void AddAction(CLI::App* queue, const Action& action, Session& session) {
   verb->add_flag_callback(
       "--dry-run", [request] { request->set_dry_run(true); },
       "show what would be done, and change nothing");
-  verb->footer(
-      format("--destination, --recipient and --next-hop select only the matching recipients of a "
-             "message.\n"
-             "Examples:\n"
-             "  holdfast queue {0} 01J9ABCDEFGHJKMN{2}{1}\n"
-             "  holdfast queue {0} --destination example.com{2}{1}\n"
-             "  holdfast queue {0} --all{2} --dry-run",
-             action.name, action.needs_reason ? " --reason \"asked by Alice\"" : "",
-             action.needs_target ? " --via other.example" : ""));
+  verb->footer(FooterOf(action));
   session.OnRun(verb, [&session, &action, choice, ids, request, all, verb] {
     admin::QueueFilter filter = choice->filter;
     // An option with an empty value must not select everything.
