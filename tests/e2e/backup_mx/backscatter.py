@@ -186,14 +186,14 @@ def world():
                         'destinations { destination: "down.test" retry { delay_notice_after: "1s" } }\n'
                         'domain_profiles { name: "brief" expiry: "1s" }\n'
                         'domain_profiles { name: "open" verify: LIST_ONLY }\n'
-                        + guide.block(harness.ROOT / "docs/guides/backscatter.md", "dsn: ALWAYS"))
+                        + guide.block(harness.ROOT / "docs/guides/backscatter.md", "dsn: ALWAYS")
+                        .replace("ALWAYS", "ALWAYS verify: LIST_ONLY"))
         at = World(made.cluster, made.sink)
         for domain, port, profile in (("refused.test", postfix.port, "open"),
                                       ("always.test", postfix.port, "notify"),
                                       ("down.test", harness.free_port(), "default"),
                                       ("brief.test", harness.free_port(), "brief")):
             at.cli("hosted", "add", "--no-check", domain, "--primary", f"[127.0.0.1]:{port}", "--profile", profile)
-        at.cli("recipients", "add", "nobody@always.test", "--force")
         for node in made.nodes:
             wait_until(lambda node=node: "brief.test" in node.cli("hosted", "list").stdout, SECONDS, "the domains")
         yield at
@@ -213,7 +213,7 @@ def main():
         counter.run("a sender who passed SPF gets the header only", authenticated_sender_gets_the_header, at)
         counter.run("dsn: ALWAYS and trusted clients get whole bounces", other_mail_bounces_as_before, at)
         counter.run("success, delay, expiry and operator DSNs are withheld too", every_kind_of_dsn_is_withheld, at)
-        counter.run("DNS errors count as not passed", dns_errors_do_not_pass, at)
+        counter.run("DNS errors are no SPF pass", dns_errors_do_not_pass, at)
         counter.run("dead sender domains do not keep others from passing", dead_domains_do_not_block_others, at)
     return counter.finish()
 
