@@ -20,13 +20,13 @@ from cases import Tier, expect, expect_equal, wait_until
 SECONDS = 90
 STEP_SECONDS = 55 * 60  # A cluster follows a jump of up to an hour at once.
 DOMAINS = [f"d{number:02}.test" for number in range(60)]
+# Only the readiness check connects to the primary.
+UNVERIFIED = 'domain_profiles { name: "default" verify: LIST_ONLY }\n'
 
 
 class Cluster(cluster.Cluster):
     def make_node(self, options):
         return chaos_world.Node(options, harness.find_binary("ops/chaos/fault_shim.so"))
-# Only the readiness check connects to the primary.
-UNVERIFIED = 'domain_profiles { name: "default" verify: LIST_ONLY }\n'
 
 
 class Site:
