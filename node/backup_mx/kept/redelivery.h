@@ -26,8 +26,8 @@ namespace holdfast::node {
 struct RedeliveryPlan {
   queue::QueueId job;
   MailSelection selection;
-  std::optional<command::Recipient> to;     // Absent: the original recipients.
-  std::vector<command::Recipient> targets;  // Those of `to`, if it is an alias.
+  std::optional<command::Recipient> to;          // Absent: the original recipients.
+  std::vector<command::Recipient> targets = {};  // Those of `to`, if it is an alias.
   // See admin::SkippedCopies.
   bool skips_dsns = false;
   bool skips_spam = false;
