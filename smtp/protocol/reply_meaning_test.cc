@@ -241,7 +241,7 @@ TEST(ReplyMeaningTest, OnlyAStatementAboutTheRecipientIsCertain) {
 
 TEST(ReplyMeaningTest, OnlySomeRefusalsOfContentCallItSpam) {
   for (const char* line : {"554 5.7.1 Spam message rejected", "554 5.6.0 Reject, id=7 - spam",
-                           "550 Virus found", "550 5.7.1 A URL in this message is listed"}) {
+                           "550 Virus found", "550 5.7.1 A URL is listed"}) {
     EXPECT_TRUE(ClassifyReply(RecordedReply(line)).calls_spam) << line;
   }
   for (const char* line :
