@@ -29,7 +29,7 @@ BUSY, BLOCKED, FAR = "busy.test", "blocked.test", "far.test"
 # The first two share a primary.
 CONTACTS = {"one.test": "one@contact.test", "two.test": "two@contact.test", "three.test": "three@contact.test"}
 POLICY = f"""streams {{ name: "news" kind: BULK }}
-destinations {{ name: "{BUSY}"
+destinations {{ destination: "{BUSY}"
   retry {{ waits: "1s" expiry: "8s" delay_notice_after: "2s" delay_notice_always: true }} }}
 domain_profiles {{ name: "quick" down_after: "2s" probe_interval: "1s" }}
 dead_letters {{ digest_delay: "1s" digest_interval: "1s" }}
