@@ -163,7 +163,8 @@ def the_quota_counts_forwarded_mail(world):
 
 def dsns_name_the_alias_and_need_spf(world):
     def refuse(session):
-        return f"550 5.1.1 <{ANNA}>: no such user at Mail.Example" if ANNA in session.last["RCPT"] else None
+        reply = f"550 5.1.1 <{ANNA}>: no such user at Mail.Example, nor is <zoe@mail.example>"
+        return reply if ANNA in session.last["RCPT"] else None
     with answering(world, "RCPT", refuse):
         world.send([CHAIR], message("forged"), source=FORGER)
         world.send([CHAIR], message("genuine"))
@@ -173,6 +174,7 @@ def dsns_name_the_alias_and_need_spf(world):
         world.wait_idle()
     expect(f"Final-Recipient: rfc822; {CHAIR}" in dsn and "no such user" in dsn, dsn)
     expect("anna" not in dsn and "mail.example" not in dsn.lower(), f"the target is private: {dsn}")
+    expect("zoe" not in dsn, f"another target at that domain is private too: {dsn}")
     expect("is an alias" in dsn and "at club.example" not in dsn, f"the alias's own domain is blamed: {dsn}")
     expect(not any(b"Subject: forged" in one.content for one in world.hosts.taken), "backscatter")
     world.node.cli("redeliver", "--unreported", "--include", "never-known")
