@@ -65,7 +65,7 @@ class Site:
         self.world = stack.enter_context(
             bulk_world.World(policy=POLICY, routes={BUSY: busy.hop, BLOCKED: far.hop, FAR: far.hop}))
         self.node = self.world.node
-        self.keys = {user: self.world.add_user(user, senders=f"@{user}.example") for user in MARKERS}
+        self.keys = {user: self.world.add_user(user, senders=self.sender(user)) for user in MARKERS}
         self.hooks = {user: stack.enter_context(reports_world.Receiver()) for user in MARKERS}
         self.replies = {user: [] for user in MARKERS}  # Of SMTP and of the API.
         self.mailings = {user: [] for user in MARKERS}
@@ -85,7 +85,7 @@ class Site:
 
     @staticmethod
     def sender(user):
-        return f"{MARKERS[user]}@{user}.example"
+        return f"{MARKERS[user]}@{bulk_world.DOMAIN}"  # Mail of one domain shares a throttle.
 
     def send(self, user, recipients):
         """One message for each recipient."""
@@ -178,8 +178,8 @@ def events_and_webhooks_quote_only_their_own_replies(site):
         last = site.addresses(user, BUSY, 4)
         wait_until(lambda hook=hook, last=last: set(last) <= {
             one["recipients"][0] for one in hook.events() if one["type"] == "expired"}, SECONDS, "the webhook's events")
-        paths = ("/v1/events?limit=1000", f"/v3/{user}.example/events", "/v1/suppressions",
-                 f"/v3/{user}.example/bounces")
+        paths = ("/v1/events?limit=1000", f"/v3/{bulk_world.DOMAIN}/events", "/v1/suppressions",
+                 f"/v3/{bulk_world.DOMAIN}/bounces")
         texts = {f"{path} of {user}": site.get(user, path) for path in paths}
         expect(WORDS in texts[f"{paths[0]} of {user}"], f"{user} reads the replies to its own mail")
         expect_only_own(user, {**texts, f"the webhook of {user}": " ".join(post.body for post in hook.posts),
