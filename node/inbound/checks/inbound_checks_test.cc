@@ -59,9 +59,10 @@ class InboundChecksTest : public ::testing::Test {
     CheckQuestion question;
     question.stage = stage;
     question.relay_denied = relay_denied;
-    if (!check.Wants(question)) return question;
-    boost::asio::co_spawn(io_, check.Check(question),
-                          [](const std::exception_ptr& failure) { EXPECT_FALSE(failure); });
+    if (check.Wants(question)) {
+      boost::asio::co_spawn(io_, check.Check(question),
+                            [](const std::exception_ptr& failure) { EXPECT_FALSE(failure); });
+    }
     io_.restart();
     io_.run();
     return question;
