@@ -18,7 +18,6 @@
 #include "node/replication/control/records.h"
 #include "node/runtime/dispatch/attempt_judge.h"
 #include "node/runtime/dispatch/group_duties.h"
-#include "smtp/protocol/esmtp_params.h"
 
 namespace holdfast::node {
 namespace {
@@ -146,19 +145,14 @@ void AddPendingRows(const AttemptTask& task, const AttemptReport& report, uint32
   }
 }
 
-// A row for an alias stops the mail that was sent to it, but not other mail for its targets. Only
-// at our own domains does ORCPT name an alias that this cluster has expanded.
 absl::StatusOr<std::string> WhyStoppedByTable(const SendCheck& check, const CheckedMail& mail,
                                               const smtp::TransactionRecipient& recipient,
                                               const SuppressionRules& rules) {
   HOLDFAST_ASSIGN_OR_RETURN(std::string why, check.WhySuppressed(mail, recipient.mailbox, rules));
   if (!why.empty() || !recipient.orcpt) return why;
-  const auto named = smtp::ParseOriginalRecipient(*recipient.orcpt, /*smtputf8=*/true);
-  if (!named || named->address == recipient.mailbox ||
-      rules.policy.Accepting(CanonicalDomainOf(named->address)) == nullptr) {
-    return why;
-  }
-  return check.WhySuppressed(mail, named->address, rules);
+  const std::string alias = AliasOfRecipient(rules.policy, recipient.mailbox, *recipient.orcpt);
+  if (alias.empty()) return why;
+  return check.WhySuppressed(mail, alias, rules);
 }
 
 absl::Status LeaveOutByTable(const SendCheck& check, const SuppressionRules& rules,

@@ -11,6 +11,7 @@
 #include "node/outbound/limits/route_selector.h"
 #include "node/outbound/outcomes/outcome_rules.h"
 #include "node/runtime/dispatch/keep_stamp.h"
+#include "node/runtime/dispatch/suppression_sweep.h"
 #include "queue/state/forwarded_rows.h"
 #include "queue/state/queue_state.h"
 #include "smtp/client/answer.h"
@@ -104,8 +105,8 @@ void SuppressRecipients(const queue::MessageView& message, uint32_t unit,
   for (size_t i = 0; i < results->size(); ++i) attempted.emplace((*results)[i].recipient, i);
   for (const queue::rows::RecipientRow& row : message.units[unit].row.recipients()) {
     if (row.end() != queue::rows::RecipientRow::OPEN) continue;
-    const std::string* const reason = policy.Suppressed(
-        message.row.envelope().recipients(static_cast<int>(row.recipient())).address());
+    const auto& to = message.row.envelope().recipients(static_cast<int>(row.recipient()));
+    const std::string* const reason = SuppressedByPolicy(policy, to.address(), to.orcpt());
     if (reason == nullptr) continue;
     const auto found = attempted.find(row.recipient());
     if (found == attempted.end()) {
@@ -390,8 +391,8 @@ MadeOutcome OutcomeWriter::MakeUnknown(const queue::MessageView& message,
     if (recipient.end() != queue::rows::RecipientRow::OPEN) continue;
     command::RecipientOutcome& one = *outcome.add_recipients();
     one.set_recipient(recipient.recipient());
-    const std::string* const suppressed = policy.Suppressed(
-        message.row.envelope().recipients(static_cast<int>(recipient.recipient())).address());
+    const auto& to = message.row.envelope().recipients(static_cast<int>(recipient.recipient()));
+    const std::string* const suppressed = SuppressedByPolicy(policy, to.address(), to.orcpt());
     if (suppressed != nullptr) {
       queue::RecipientResult result;
       Suppress(*suppressed, &result);

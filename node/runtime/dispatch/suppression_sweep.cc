@@ -2,9 +2,11 @@
 
 #include <algorithm>
 
+#include "node/outbound/suppression/token.h"
 #include "proto/queue_rows.pb.h"
 #include "queue/state/keys.h"
 #include "queue/state/rows.h"
+#include "smtp/protocol/esmtp_params.h"
 
 namespace holdfast::node {
 namespace {
@@ -17,9 +19,9 @@ bool HasSuppressed(const queue::TablesReader& reader, const queue::UnitKey& key,
   if (!unit.ok() || !message.ok()) return false;
   return std::any_of(
       unit->recipients().begin(), unit->recipients().end(), [&](const auto& recipient) {
-        const int index = static_cast<int>(recipient.recipient());
+        const auto& to = message->envelope().recipients(static_cast<int>(recipient.recipient()));
         return recipient.end() == queue::rows::RecipientRow::OPEN &&
-               policy.Suppressed(message->envelope().recipients(index).address()) != nullptr;
+               SuppressedByPolicy(policy, to.address(), to.orcpt()) != nullptr;
       });
 }
 
@@ -76,10 +78,29 @@ std::vector<queue::UnitKey> SuppressionSweep::Step(const queue::TablesReader& re
   return found;
 }
 
+std::string AliasOfRecipient(const PolicySnapshot& policy, std::string_view address,
+                             std::string_view orcpt) {
+  if (orcpt.empty()) return "";
+  const auto named = smtp::ParseOriginalRecipient(orcpt, /*smtputf8=*/true);
+  // Only at our own domains does ORCPT name an alias that this cluster has expanded.
+  const bool is_alias = named && named->address != address &&
+                        policy.Accepting(CanonicalDomainOf(named->address)) != nullptr;
+  return is_alias ? named->address : "";
+}
+
+const std::string* SuppressedByPolicy(const PolicySnapshot& policy, std::string_view address,
+                                      std::string_view orcpt) {
+  if (policy.settings().suppressions.empty()) return nullptr;
+  if (const std::string* const reason = policy.Suppressed(address)) return reason;
+  const std::string alias = AliasOfRecipient(policy, address, orcpt);
+  return alias.empty() ? nullptr : policy.Suppressed(alias);
+}
+
 void LeaveOutSuppressed(AttemptTask* task) {
   if (task->policy->settings().suppressions.empty()) return;
   std::erase_if(task->recipients, [task](const AttemptRecipient& one) {
-    return task->policy->Suppressed(one.recipient.mailbox) != nullptr;
+    return SuppressedByPolicy(*task->policy, one.recipient.mailbox,
+                              one.recipient.orcpt.value_or("")) != nullptr;
   });
 }
 

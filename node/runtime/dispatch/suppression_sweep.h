@@ -42,6 +42,15 @@ class SuppressionSweep {
   std::string from_;                          // Cursor within the first of them.
 };
 
+// The alias that led to a recipient, if its ORCPT names one; otherwise empty. A suppression of an
+// alias stops the mail that was sent to it, but not other mail for its targets.
+std::string AliasOfRecipient(const PolicySnapshot& policy, std::string_view address,
+                             std::string_view orcpt);
+
+// The reason if the policy suppresses the recipient or its alias; otherwise null.
+const std::string* SuppressedByPolicy(const PolicySnapshot& policy, std::string_view address,
+                                      std::string_view orcpt);
+
 // Removes the suppressed recipients from the task.
 void LeaveOutSuppressed(AttemptTask* task);
 

@@ -87,6 +87,14 @@ def a_suppressed_alias_stays_suppressed(world):
         world.node.cli("suppression", "remove", TEAM)
 
 
+def the_policy_suppresses_an_alias(world):
+    with with_policy(world, f'suppressions {{ address: "{TEAM}" }}'):
+        submit(world, "for the stopped alias", [TEAM])
+        submit(world, "for one of its targets", [BOB])
+        expect_equal(mailboxes(world, "for the stopped alias"), [], "who gets the alias's mail")
+        expect_equal(mailboxes(world, "for one of its targets"), [BOB], "who gets a target's own mail")
+
+
 def rules_lead_to_the_mailboxes(world):
     with with_policy(world, f'rules {{ name: "moved" recipients: "old@people.test" redirect_to: "{TEAM}" }}\n'
                             f'rules {{ name: "archive" recipients: "seen@people.test" copy_to: "{SALES}" }}'):
@@ -182,7 +190,7 @@ def main():
     with bulk_world.World() as world, sink.Sink() as world.primary:
         host(world, DOMAIN, ALIASES)
         for case in (a_dsn_reaches_the_mailbox, a_mailing_reaches_the_mailboxes, a_mailings_summary_reaches_the_mailbox,
-                     a_suppressed_alias_stays_suppressed, rules_lead_to_the_mailboxes,
+                     a_suppressed_alias_stays_suppressed, the_policy_suppresses_an_alias, rules_lead_to_the_mailboxes,
                      the_postmasters_address_may_be_an_alias, a_milter_adds_an_alias,
                      a_redelivery_reaches_the_mailboxes, an_import_reaches_the_mailboxes,
                      an_invalid_alias_is_an_invalid_row, outside_targets_get_an_srs_sender):
