@@ -12,7 +12,6 @@ import tempfile
 
 import cases
 import forwarding_world
-import refusal_world
 import scripted_smtp
 import upgrades
 from cases import expect, expect_equal, wait_until
@@ -62,11 +61,20 @@ def mail_waits_while_all_addresses_are_listed(world):
     expect_waits_and_arrives(world, world.hosts, "RCPT", LISTED, "listed")
 
 
+def refusing_the_first_addresses(count, reply):
+    """Whichever nodes lead, mail meets a listed address first."""
+    seen = []
+
+    def answer(session):
+        address = session.socket.getpeername()[0]
+        seen.append(address)
+        return reply if address in list(dict.fromkeys(seen))[:count] else None
+    return answer
+
+
 def mail_leaves_from_a_node_that_is_not_listed(world):
     for count, verb, reply in ((1, "MAIL", NETWORK), (2, "RCPT", LISTED), (1, "DOT", LISTED)):
-        def refuse(session, listed=refusal_world.SOURCES[:count], reply=reply):
-            return reply if session.socket.getpeername()[0] in listed else None
-        with answering(world, verb, refuse):
+        with answering(world, verb, refusing_the_first_addresses(count, reply)):
             for number in range(18):
                 world.send([f"a{number % 6}@club.example"], message(f"{verb} {number}"), node=world.nodes[number % 3])
             for number in range(18):
