@@ -15,7 +15,8 @@ import forwarding_world
 import scripted_smtp
 import upgrades
 from cases import expect, expect_equal, wait_until
-from forwarding_world import ANNA, AUTHOR, CHAIR, FORGER, GENUINE, SECONDS, SRS_DOMAIN, TRUSTED, World, answering, message
+from forwarding_world import (ANNA, AUTHOR, CHAIR, FORGER, GENUINE, SECONDS, SRS_DOMAIN, TRUSTED, World, answering,
+                              message)
 from scripted_smtp import path_of
 
 SECRET = "shared with PostSRSd"
@@ -53,8 +54,9 @@ def expect_waits_and_arrives(world, host, verb, reply, name):
     finally:
         del host.answers[verb]
     world.node.cli("queue", "retry", *ids, check=False)
-    wait_until(lambda: sum(f"Subject: {name} ".encode() in one.content for one in host.taken if is_srs(path_of(one.mail)))
-               == len(ids), SECONDS, lambda: world.node.cli("queue", "list").stdout)
+    wait_until(lambda: sum(f"Subject: {name} ".encode() in one.content and is_srs(path_of(one.mail))
+                           for one in host.taken) == len(ids),
+               SECONDS, lambda: world.node.cli("queue", "list").stdout)
 
 
 def mail_waits_while_all_addresses_are_listed(world):
@@ -255,7 +257,7 @@ def set_up(stack, folder, **more):
 def level_7_writes_only_what_the_previous_release_reads(world):
     with contextlib.ExitStack() as stack:
         old = set_up(stack, world.folder, nodes=1, program=upgrades.LEVEL_7)
-        with answering(old, "MAIL", lambda session: "550 Invalid sender address" if "/" in session.last["MAIL"] else None):
+        with answering(old, "MAIL", lambda one: "550 Invalid sender address" if "/" in one.last["MAIL"] else None):
             addresses = srs_senders(old, "plain")
         expect_equal([one for one in addresses.values() if set(one) & set("-_")], [], "addresses in base64url")
         both_alphabets_are_accepted(old)
