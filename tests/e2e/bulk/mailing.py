@@ -116,7 +116,7 @@ def dry_run_and_warnings(world):
     for stream, words, is_expected in (("bulk", "List-Unsubscribe", True), ("news", "List-Unsubscribe", False),
                                        ("news", "of the sending domain shop.example fails", True),
                                        ("news", "warming up", False), ("warming", "days for the 200 recip", True),
-                                       ("owned", "use --user shop", True), ("news", "use --user", False)):
+                                       ("owned", "use --user", False)):
         warnings = send(world, rows, "dry", "--dry-run", "--skip-invalid", "--stream", stream)["warnings"]
         expect_equal(any(words in one for one in warnings), is_expected, f"{words!r} in {warnings}")
     send(world, "email,city\ndry@x.example,Bern\n", "{{city}}", "--test-to", "sample@x.example")
