@@ -175,6 +175,13 @@ def a_later_page_of_a_queue_action_waits_for_a_slow_group(fleet):
     fleet.wait_healthy()
 
 
+def node_called_by(fleet, process):
+    """A context calls its first node that accepts mail, which is not always node 1."""
+    sockets = subprocess.check_output(["ss", "-Htnp", "state", "established", "dport = :7027"], text=True)
+    [peer] = re.findall(rf"([\d.]+)]?:7027\s.*pid={process.pid},", sockets)
+    return next(fleet.nodes[number] for number in (1, 2, 3) if socket.gethostbyname(host(number)) == peer)
+
+
 def a_change_whose_answer_is_lost_is_not_repeated(fleet):
     def joins():
         return fleet.nodes[2].cli("audit", "list").stdout.count("lost answer")
@@ -182,9 +189,10 @@ def a_change_whose_answer_is_lost_is_not_repeated(fleet):
     waiting = fleet.spawn("--context", "ops1", "cluster", "join", "--node", 8, "--address", f"{host(8)}:7026",
                           "--reason", "lost answer")
     cases.wait_until(joins, 20, "the change is committed")
-    fleet.nodes[1].kill()
+    called = node_called_by(fleet, waiting)
+    called.kill()
     output = waiting.communicate()[0]
-    fleet.nodes[1].start()
+    called.start()
     fleet.operate("cluster", "remove", "--node", 8, "--reason", "never started")
     fleet.wait_healthy()
     expect(waiting.returncode == 1 and "the outcome is unknown" in output and "already" not in output, output)
