@@ -103,6 +103,9 @@ def _build(release: str, folder: pathlib.Path) -> None:
     jobs = int(subprocess.check_output([ROOT / "ops/container/compile-jobs"]))
     # A release's web console needs the npm packages of its own lock file, which this tree's setup does not install.
     options = ["--config=opt", f"--jobs={jobs}", "--define=console=unavailable"]
+    if RELEASES[release].level >= 7:  # These releases are C++23, and take the compiler that setup has chosen.
+        (source / "build").mkdir()
+        shutil.copy(ROOT / "build/version.bazelrc", source / "build")
     try:
         subprocess.run([*bazel, "build", *options, *targets], cwd=source, check=True,
                        env={**os.environ, "CC": "/usr/bin/gcc"})  # Debian's: a newer one has further warnings.
