@@ -2,6 +2,7 @@
 
 #include "node/outbound/bounce/backscatter.h"
 #include "queue/state/forwarded_rows.h"
+#include "smtp/protocol/esmtp_params.h"
 
 namespace holdfast::node {
 
@@ -14,9 +15,8 @@ void SetForwardedEnvelope(const command::Envelope& envelope, AttemptTask* task) 
     std::optional<smtp::NotifySet>& notify = one.recipient.notify;
     if (DsnRestrictionFor(envelope, one.index, *task->policy) == DsnRestriction::kWithheld) {
       notify = smtp::NotifySet{.never = true};
-    } else if (notify && queue::IsPrivateTarget(envelope.recipients(static_cast<int>(one.index)))) {
-      notify->success = false;
-      notify->never = !notify->failure && !notify->delay;
+    } else if (queue::IsPrivateTarget(envelope.recipients(static_cast<int>(one.index)))) {
+      notify = smtp::WithoutSuccess(notify);
     }
   }
 }
