@@ -28,9 +28,10 @@ using SelectedKind = MailSelection::Kind;
 using FoundCopy = std::pair<queue::CopyKey, queue::rows::CopyRow>;
 
 constexpr size_t kPageRowsMax = 5000;
-constexpr size_t kPageMessagesMax = queue::kRedeliveredPerCommandMax;
+// Each copy can become a message, if its address is an alias.
+constexpr size_t kPageCopiesMax = queue::kRedeliveredPerCommandMax;
 // A page ends between two messages, unless one has more recipients than a unit.
-constexpr size_t kPageCopiesMax = kPageMessagesMax + 50;
+constexpr size_t kPageMessagesMax = kPageCopiesMax - 50;
 constexpr size_t kPageEnvelopeBytesMax = 256 << 10;  // A command may have 1 MiB.
 constexpr int64_t kEarliestUs = std::numeric_limits<int64_t>::min();
 constexpr int64_t kLatestUs = std::numeric_limits<int64_t>::max();

@@ -17,6 +17,8 @@ namespace {
 
 // More than healthy clocks differ, plus the duration of a step.
 constexpr absl::Duration kPostdatedMin = absl::Minutes(2);
+// One command has up to 200 messages, each with all targets of its alias.
+constexpr size_t kRedeliveredTargetsMax = 20;
 
 absl::StatusOr<command::Recipient> MailboxOf(const std::string& address) {
   // ASCII only, because the messages may lack SMTPUTF8.
@@ -165,6 +167,56 @@ absl::Status ForwardRedelivery(const RedeliveryPlan& plan, const PolicySnapshot&
   return absl::OkStatus();
 }
 
+// A recipient that has become an alias is redirected to it, in a message of its own. Returns these
+// messages, each with its plan, and then the rest of `mail`.
+absl::StatusOr<std::vector<std::pair<RedeliveryPlan, SelectedMail>>> SplitOffAliases(
+    const RedeliveryPlan& plan, const PolicySnapshot& policy, SelectedMail mail) {
+  std::vector<std::pair<RedeliveryPlan, SelectedMail>> parts;
+  auto& recipients = *mail.content.mutable_envelope()->mutable_recipients();
+  for (size_t i = plan.to || !plan.lists ? 0 : mail.copies.size(); i-- > 0;) {
+    const command::Recipient& recipient = recipients[static_cast<int>(i)];
+    const smtp::Path address = MailboxPath(recipient.address());
+    HOLDFAST_ASSIGN_OR_RETURN(const Resolution found, ExpandAlias(address, policy, plan.lists));
+    // An alias that lists itself is a mailbox, and its other targets have their own copies. Held
+    // mail must stay held, which redirected mail does not.
+    if (!found.aliased || std::ranges::count(found.targets, address) > 0 ||
+        mail.copies[i].letter().has_held_reason())
+      continue;
+    if (found.targets.size() > kRedeliveredTargetsMax) {
+      return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                        "{} is an alias with more than {} targets; redeliver its mail to a mailbox",
+                        recipient.address(), kRedeliveredTargetsMax);
+    }
+    auto& [own_plan, own] = parts.emplace_back(plan, SelectedMail{mail.KeyOf(i), mail.content});
+    own_plan.to = recipient;
+    own_plan.targets = RecipientsOf(recipient, found, policy);
+    own.content.mutable_envelope()->clear_recipients();
+    *own.content.mutable_envelope()->add_recipients() = recipient;
+    mail.copies.erase(mail.copies.begin() + static_cast<ptrdiff_t>(i));
+    recipients.DeleteSubrange(static_cast<int>(i), 1);
+  }
+  if (!mail.copies.empty()) mail.source = mail.KeyOf(0);
+  if (!recipients.empty()) parts.emplace_back(plan, std::move(mail));
+  return parts;
+}
+
+absl::StatusOr<command::Enqueue> EnqueueOfRedelivery(const RedeliveryPlan& plan,
+                                                     const PolicySnapshot& policy,
+                                                     SelectedMail& mail, bool is_tracked,
+                                                     absl::Time now) {
+  command::Enqueue enqueue;
+  const command::Recipient original = mail.content.envelope().recipients(0);
+  *enqueue.mutable_envelope() = RedeliveredEnvelope(plan, mail, is_tracked);
+  HOLDFAST_RETURN_IF_ERROR(ForwardRedelivery(plan, policy, original, &enqueue));
+  const command::Envelope& envelope = enqueue.envelope();
+  const RetrySettings& retry = policy.DestinationFor(envelope.recipients(0).destination()).retry;
+  enqueue.set_accepted_us(absl::ToUnixMicros(now));
+  enqueue.set_due_us(std::max(enqueue.accepted_us(), envelope.release_us()));
+  enqueue.set_expires_us(absl::ToUnixMicros(
+      now + (envelope.sender().empty() ? retry.null_sender_expiry : retry.expiry)));
+  return enqueue;
+}
+
 }  // namespace
 
 absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
@@ -205,17 +257,16 @@ absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
 
 absl::Status ExpandRedeliveryAlias(const PolicySnapshot& policy, const ListLookup& lookup,
                                    RedeliveryPlan* plan) {
-  // One command has up to 200 messages, each with all targets.
-  constexpr size_t kTargetsMax = 20;
+  plan->lists = lookup;
   if (!plan->to) return absl::OkStatus();
   const auto found = ExpandAlias(MailboxPath(plan->to->address()), policy, lookup);
   if (absl::IsFailedPrecondition(found.status()))
     return InvalidInput("to", "{}", Message(found.status()));
   if (!found.ok() || !found->aliased) return found.status();
-  if (found->targets.size() > kTargetsMax) {
+  if (found->targets.size() > kRedeliveredTargetsMax) {
     return InvalidInput("to",
                         "the alias has {} targets, and at most {} are possible; name a mailbox",
-                        found->targets.size(), kTargetsMax);
+                        found->targets.size(), kRedeliveredTargetsMax);
   }
   plan->targets = RecipientsOf(*plan->to, *found, policy);
   return absl::OkStatus();
@@ -258,18 +309,14 @@ absl::StatusOr<std::optional<command::Command>> NextRedelivery(
   admin::SkippedCopies reasons;
   const uint64_t skipped = SkipCopies(rows, plan, &page, &reasons);
   if (is_tracked) redeliver.set_skipped(skipped);
-  for (SelectedMail& mail : page.mail) {
-    command::Enqueue& enqueue = *redeliver.add_messages();
-    enqueue.set_queue_id(next_queue_id());
-    const command::Recipient original = mail.content.envelope().recipients(0);
-    *enqueue.mutable_envelope() = RedeliveredEnvelope(plan, mail, is_tracked);
-    HOLDFAST_RETURN_IF_ERROR(ForwardRedelivery(plan, policy, original, &enqueue));
-    const command::Envelope& envelope = enqueue.envelope();
-    const RetrySettings& retry = policy.DestinationFor(envelope.recipients(0).destination()).retry;
-    enqueue.set_accepted_us(absl::ToUnixMicros(now));
-    enqueue.set_due_us(std::max(enqueue.accepted_us(), envelope.release_us()));
-    enqueue.set_expires_us(absl::ToUnixMicros(
-        now + (envelope.sender().empty() ? retry.null_sender_expiry : retry.expiry)));
+  for (SelectedMail& selected : page.mail) {
+    HOLDFAST_ASSIGN_OR_RETURN(auto parts, SplitOffAliases(plan, policy, std::move(selected)));
+    for (auto& [own_plan, mail] : parts) {
+      command::Enqueue& enqueue = *redeliver.add_messages();
+      HOLDFAST_ASSIGN_OR_RETURN(enqueue,
+                                EnqueueOfRedelivery(own_plan, policy, mail, is_tracked, now));
+      enqueue.set_queue_id(next_queue_id());
+    }
   }
   return command;
 }

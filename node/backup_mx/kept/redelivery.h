@@ -28,6 +28,7 @@ struct RedeliveryPlan {
   MailSelection selection;
   std::optional<command::Recipient> to;          // Absent: the original recipients.
   std::vector<command::Recipient> targets = {};  // Those of `to`, if it is an alias.
+  ListLookup lists = nullptr;                    // Null: no original recipient is an alias.
   // See admin::SkippedCopies.
   bool skips_dsns = false;
   bool skips_spam = false;
@@ -47,7 +48,8 @@ struct RedeliveryPlan {
 absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
                                               const PolicySnapshot& policy, absl::Time now);
 
-// Sets `targets`. Refuses an alias that is invalid, or has more than 20 targets.
+// Sets `targets` and `lists`. Refuses an alias that is invalid, or has more than 20 targets. So does
+// NextRedelivery(), for an original recipient that has become such an alias.
 absl::Status ExpandRedeliveryAlias(const PolicySnapshot& policy, const ListLookup& lookup,
                                    RedeliveryPlan* plan);
 

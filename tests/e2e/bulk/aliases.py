@@ -134,6 +134,16 @@ def a_redelivery_reaches_the_mailboxes(world):
     expect_equal(mailboxes(world, "second try"), [ANN, BOB], "who gets it")
 
 
+def a_redelivery_follows_a_new_alias(world):
+    left, other = f"reject-left@{DOMAIN}", f"reject-other@{DOMAIN}"
+    submit(world, "for a former colleague", [left, other], sender="app@people.test")
+    harness.wait_empty([world.node])
+    load(world, f"{ALIASES}{left} {TEAM}\n")
+    world.node.cli("redeliver", "--failed", "--domain", DOMAIN, "--include", "told")
+    expect_equal(mailboxes(world, "for a former colleague"), [ANN, BOB], "who gets it")
+    load(world, ALIASES)
+
+
 def import_incoming(world, subject, recipients):
     """Imports a message that another cluster, which has no aliases, has accepted from an untrusted client."""
     export = world.folder / subject
@@ -192,7 +202,8 @@ def main():
         for case in (a_dsn_reaches_the_mailbox, a_mailing_reaches_the_mailboxes, a_mailings_summary_reaches_the_mailbox,
                      a_suppressed_alias_stays_suppressed, the_policy_suppresses_an_alias, rules_lead_to_the_mailboxes,
                      the_postmasters_address_may_be_an_alias, a_milter_adds_an_alias,
-                     a_redelivery_reaches_the_mailboxes, an_import_reaches_the_mailboxes,
+                     a_redelivery_reaches_the_mailboxes, a_redelivery_follows_a_new_alias,
+                     an_import_reaches_the_mailboxes,
                      an_invalid_alias_is_an_invalid_row, outside_targets_get_an_srs_sender):
             counter.run(case.__name__.replace("_", " "), case, world)
     return counter.finish()
