@@ -23,7 +23,9 @@ constexpr uint32_t kIds = 8;
 
 class RandomCommands {
  public:
-  explicit RandomCommands(uint64_t seed) : random_(seed) {}
+  // `names_recipients`: operators' commands may concern single recipients, as at state version 8.
+  explicit RandomCommands(uint64_t seed, bool names_recipients = false)
+      : random_(seed), names_recipients_(names_recipients) {}
 
   // A command and the number of its entry's bodies.
   std::pair<command::Command, uint32_t> Next() {
@@ -132,6 +134,10 @@ class RandomCommands {
         verb->add_queue_ids(TestId(Id()).ToString());
       }
       verb->set_stamped_us(us);
+      if (!names_recipients_ || verb->queue_ids_size() != 1) return;
+      for (uint32_t recipient = 0; recipient < 3; ++recipient) {
+        if (random_.OneIn(2)) verb->add_recipients(recipient);
+      }
     };
     switch (random_.Below(7)) {
       case 0:
@@ -168,6 +174,7 @@ class RandomCommands {
   }
 
   Random random_;
+  bool names_recipients_;
   double now_ = 0;
   uint32_t commands_ = 0;
 };
@@ -219,6 +226,30 @@ TEST(QueueStatePropertyTest, EqualHistoriesGiveEqualRowsAndInvariantsHold) {
     // A bounce must guess which recipients are open.
     EXPECT_GT(count, kind == command::Command::kBounce ? 5 : 20) << kind;
   }
+}
+
+TEST(QueueStatePropertyTest, CommandsForSingleRecipientsKeepTheInvariants) {
+  int applied = 0;
+  for (uint64_t seed = 1; seed <= (kFullSize ? 80U : 8U); ++seed) {
+    RandomCommands commands(seed, /*names_recipients=*/true);
+    testing::TestQueue queue(false);
+    command::Command raise;
+    raise.mutable_raise_state_version()->set_version(8);
+    queue.Apply(raise);
+    for (int step = 1; step <= 300; ++step) {
+      const auto [command, body_count] = commands.Next();
+      const bool is_applied = queue.Apply(command, body_count).verdict.ok();
+      const int named = command.hold().recipients_size() + command.release().recipients_size() +
+                        command.remove().recipients_size() + command.retry().recipients_size() +
+                        command.reroute().recipients_size();
+      if (is_applied && named > 0) ++applied;
+      const std::vector<std::string> findings = CheckInvariants(queue.tables());
+      ASSERT_TRUE(findings.empty())
+          << "seed " << seed << " step " << step << ": " << findings[0] << "\n"
+          << command.ShortDebugString();
+    }
+  }
+  EXPECT_GT(applied, kFullSize ? 100 : 0);
 }
 
 // Ascending ids are read by one scan, and others one by one, as earlier releases read all.

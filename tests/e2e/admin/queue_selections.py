@@ -12,7 +12,7 @@ import bulk_world
 import cases
 import sink as sink_module
 import upgrades
-from cases import expect, expect_equal, wait_until
+from cases import Tier, expect, expect_equal, wait_until
 
 SECONDS = 60
 ANN, BOB, EVE = "ann@gone.example", "bob@gone.example", "eve@mail.far.example"
@@ -205,7 +205,8 @@ def main():
               World(program, routes={"mail.far.example": f"[127.0.0.2]:{far.port}"}) as world):
             world.node.cli("destination", "pause", "--all", "--for", "1h")
             for command in COMMANDS:
-                counter.run(f"level {level}: {command} with every selector", every_selector, world, level, command)
+                counter.run(f"level {level}: {command} with every selector", every_selector, world, level, command,
+                            tier=Tier.CI if level == 8 and command in ("release", "remove") else Tier.ALL)
     return counter.finish()
 
 
