@@ -301,7 +301,7 @@ class Builder {
     if (!facts_.envid.empty() && DecodeXtext(facts_.envid, &envid)) {
       Field("Original-Envelope-Id", envid);
     }
-    Field("Arrival-Date", DateText(facts_.arrival));
+    if (facts_.arrival != absl::InfinitePast()) Field("Arrival-Date", DateText(facts_.arrival));
     Field("X-Holdfast-Queue-ID", Clean(facts_.queue_id));
     for (const ReportRecipient& recipient : facts_.recipients) StatusRecipient(recipient);
   }

@@ -103,7 +103,8 @@ std::set<std::string> EarlierForwardingMarks(std::string_view header, std::strin
   std::set<std::string> marks;
   while (const std::optional<HeaderField> field = TakeField(header)) {
     std::string_view text = field->text;
-    if (!EqualsIgnoreCase(field->name, "Received") || text.find(queue_id) != text.npos) continue;
+    if (!EqualsIgnoreCase(field->name, "Received")) continue;
+    if (!queue_id.empty() && text.contains(queue_id)) continue;
     for (size_t at = text.find(kMarkPrefix); at != text.npos; at = text.find(kMarkPrefix)) {
       text.remove_prefix(at + kMarkPrefix.size());
       marks.emplace(text.substr(0, 8));

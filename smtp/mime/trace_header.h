@@ -40,7 +40,7 @@ int DirectPassesThrough(std::string_view host, std::string_view header);
 inline constexpr size_t kForwardingMarksMax = 100;  // In one field.
 // A checksum of the address, which other recipients of the message need not learn.
 std::string ForwardingMark(std::string_view alias);
-// The marks in all Received fields but that of `queue_id`.
+// The marks in all Received fields but that of `queue_id`, which may be empty.
 std::set<std::string> EarlierForwardingMarks(std::string_view header, std::string_view queue_id);
 
 // The `with` value: SMTP, ESMTP, ESMTPS, ESMTPA, ESMTPSA, and with `smtputf8` UTF8SMTP, UTF8SMTPS,

@@ -275,6 +275,7 @@ Report ParseReport(std::string_view content, bool null_sender) {
   }
   if (!report.recipients.empty()) {
     report.kind = ReportKind::kDeliveryStatus;
+    report.envelope_id = FirstValue(parts.status, "Original-Envelope-Id");
   } else if (!FirstValue(report.original_header, "X-HmXmrOriginalRecipient").empty()) {
     // Microsoft's Junk Mail Reporting Program adds this field to the message that it attaches.
     report.kind = ReportKind::kFeedback;

@@ -47,6 +47,7 @@ struct Report {
 
   // For kDeliveryStatus; at least one.
   std::vector<ReportedRecipient> recipients;
+  std::string envelope_id;  // The sender's ENVID, decoded; may be empty.
 
   // For kFeedback.
   std::string feedback_type;  // In lower case: "abuse", "opt-out", "auth-failure", ...

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "node/backup_mx/forwarding/foreign_senders.h"
 #include "node/backup_mx/forwarding/late_aliases.h"
+#include "node/backup_mx/forwarding/returned_dsn_submission.h"
 #include "node/common/await_callback.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/replication/control/policy.h"
@@ -178,6 +179,7 @@ class ForwardedMailCheck final : public smtp::SessionCheck {
 
   std::unique_ptr<smtp::Submission> Intercept(std::shared_ptr<const smtp::Envelope> envelope,
                                               std::unique_ptr<smtp::Submission> next) override {
+    next = InterceptReturnedDsn(forwarder_, envelope, std::move(next));
     const std::shared_ptr<const PolicySnapshot> policy = forwarder_.env().policy.Current();
     if (envelope->forwarding_aliases.empty() && policy->settings().milters == nullptr &&
         !MayHaveLateAliases(*envelope, *envelope, *policy) &&

@@ -8,6 +8,7 @@
 //             The message gets the sender that dmarc_guard.h chooses, or is quarantined.
 //
 // Mail of trusted clients is never quarantined, and is forwarded only as foreign_senders.h says.
+// A DSN to an SRS address is rewritten here (returned_dsn.h).
 //
 // Threads: thread-safe. Lifetime: it and everything given outlive every session.
 #pragma once

@@ -1,6 +1,6 @@
 // node/runtime/dispatch/forwarded_attempt.h
-// The envelope with which forwarded mail leaves. A target's DSN comes back through the SRS address
-// and names the target, so the target is asked for as little as possible:
+// The envelope with which forwarded mail leaves. A target's DSN names the target, and bypasses
+// this relay if the mail keeps its sender. So the target is asked for as little as possible:
 //
 //   NOTIFY=SUCCESS   is not passed on; this relay reports the relaying, and names the alias
 //   RET              is HDRS, unless the sender passed SPF

@@ -21,7 +21,8 @@ SPAM = "550 5.7.1 Message rejected as spam"
 
 
 def bounce(subject):
-    return message(subject, "MAILER-DAEMON@mail.example")
+    """An automatic reply, which keeps its subject. forwarding_delivery.py has the DSNs."""
+    return message(subject, ANNA)
 
 
 def expect_reply(reply, start):

@@ -35,7 +35,7 @@ def expect_no_pause(world):
 
 
 def expect_bounce_returns(world, address, subject, sender):
-    world.send([address], message(subject, "MAILER-DAEMON@mail.example"), sender="")
+    world.send([address], message(subject, ANNA), sender="")
     expect_equal(world.arrived(subject)[0][:2], ("", sender), f"the bounce to {address}")
 
 
@@ -166,6 +166,30 @@ def every_address_that_was_made_takes_bounces(world):
             world.node.cli("hosted", "remove", SRS_DOMAIN, "--reason", "test")
 
 
+def a_late_dsn_names_the_alias(world):
+    world.send([CHAIR], message("late DSN"))
+    address, _, content = world.arrived("late DSN")[0]
+    dsn = (f"From: MAILER-DAEMON@mail.example\r\nSubject: Undelivered: {ANNA}\r\n"
+           "Content-Type: multipart/report; report-type=delivery-status; boundary=b\r\n\r\n"
+           f"--b\r\n\r\n<{ANNA}>: mailbox full\r\n--b\r\nContent-Type: message/delivery-status\r\n\r\n"
+           f"Reporting-MTA: dns; mx.mail.example\r\n\r\nFinal-Recipient: rfc822; {ANNA}\r\nAction: failed\r\n"
+           f"Status: 5.2.2\r\nDiagnostic-Code: smtp; 552 5.2.2 <{ANNA}>: mailbox full\r\n\r\n"
+           f"--b\r\nContent-Type: message/rfc822\r\n\r\nDelivered-To: {ANNA}\r\n").encode() + content
+    # Also one that arrives in several pieces.
+    for padding in (b"", 30000 * (70 * b"x" + b"\r\n")):
+        queue_id = world.send([address], dsn + padding + b"--b--\r\n", sender="")
+        taken = wait_until(lambda own=queue_id.encode(): [one for one in world.hosts.taken if own in one.content],
+                           SECONDS, lambda: world.node.cli("queue", "list").stdout)[0]
+        report = taken.content.decode()
+        expect_equal((path_of(taken.mail), path_of(taken.rcpts[0])), ("", AUTHOR), "the envelope")
+        expect("anna" not in report and "mail.example" not in report and GENUINE not in report,
+               f"the target is private: {report}")
+        for line in (f"Final-Recipient: rfc822; {CHAIR}", "Status: 5.2.2", "Subject: late DSN"):
+            expect(line + "\r\n" in report, f"`{line}` in {report}")
+    wait_until(lambda: any("forwarding_dsn" in line and ANNA in line for line in world.node.log_text().splitlines()),
+               SECONDS, "the log has the target")
+
+
 def the_target_is_asked_for_no_success_dsn(world):
     def reports(subject):
         return [one.content.decode() for one in world.hosts.taken
@@ -276,7 +300,8 @@ def main():
                      mail_waits_while_the_account_is_suspended, hashes_are_written_in_base64url,
                      both_alphabets_are_accepted, a_key_of_postsrsds_database_is_refused,
                      a_strict_host_gets_a_short_sender, every_address_that_was_made_takes_bounces,
-                     the_target_is_asked_for_no_success_dsn, an_aligned_from_field_keeps_the_sender,
+                     a_late_dsn_names_the_alias, the_target_is_asked_for_no_success_dsn,
+                     an_aligned_from_field_keeps_the_sender,
                      a_kept_sender_selects_no_route, a_trusted_filter_forwards_foreign_senders,
                      the_import_reports_postsrsds_database, after_the_import_every_foreign_sender_is_rewritten,
                      level_7_writes_only_what_the_previous_release_reads):
