@@ -239,8 +239,14 @@ void RaftCore::Impl::Tick() {
 void RaftCore::Impl::TickElection() {
   ++election_elapsed_;
   if (election_elapsed_ < randomized_election_ticks || !Promotable()) return;
+  if (!may_campaign && !Renews()) {
+    // From 0, the timer would renew the silent leader's lease, and keep others from being elected.
+    // Its random part is repeated, so that replicas that may campaign again do not begin together.
+    election_elapsed_ = options.election_ticks;
+    return;
+  }
   election_elapsed_ = 0;
-  // Refusals are normal here (draining, changes to apply); the next timeout tries again.
+  // Refusals are normal here (changes to apply); the next timeout tries again.
   (void)StartElection(options.pre_vote ? ElectionKind::kPreVote : ElectionKind::kElection);
 }
 

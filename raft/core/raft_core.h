@@ -205,7 +205,7 @@ class RaftCore {
   // The snapshot sent to `peer` arrived or failed.
   void ReportSnapshot(NodeId peer, bool arrived);
 
-  // A drained node follows, votes and stores, but never starts an election, not even when a leader
+  // False: the replica follows, votes and stores, but starts no election, not even when a leader
   // asks for it. Leadership it has is not given up by this alone: transfer it.
   void set_may_campaign(bool may);
 

@@ -145,7 +145,8 @@ inline constexpr uint8_t kMessageTypeMax = 29;
 //                        log_term: where the logs may still agree
 //   kVote, kPreVote      index, log_term: the candidate's last entry; context: kTransferContext
 //                        when a leader asked for this election
-//   kHeartbeat(Response) commit; context: position of the newest read to confirm
+//   kHeartbeat(Response) commit; context: position of the newest read to confirm. A response with
+//                        reject declines a kTimeoutNow; only the host reads that (Replica)
 //   kSnapshot            snapshot
 //   kTransferLeader      from: the node that is to lead (a follower passes the wish on)
 //   kReadIndex           context: the reader's own mark, given back in the response with index

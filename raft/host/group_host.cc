@@ -273,7 +273,11 @@ void GroupHost::Impl::ReadInbox() {
   }
   for (auto& [group, message] : inbox.messages) {
     Replica* replica = Find(group);
-    if (replica == nullptr || !Admit(group, message)) continue;
+    if (replica == nullptr) continue;
+    if (!Admit(group, message)) {
+      if (message.type == MessageType::kTimeoutNow) replica->DeclineTransfer(message);
+      continue;
+    }
     replica->Receive(std::move(message));
     changed_.insert(group);
   }
@@ -636,6 +640,14 @@ void GroupHost::LeaveTerm(GroupId group, LeaveCallback done) {
 
 void GroupHost::SetMayCampaign(bool may) {
   impl_->WithReplicas([may](Replica& replica) { replica.SetMayCampaign(may); });
+}
+
+void GroupHost::SetLastResort(bool is_last_resort) {
+  impl_->WithReplicas([=](Replica& replica) { replica.SetLastResort(is_last_resort); });
+}
+
+void GroupHost::CampaignIfNew(GroupId group) {
+  impl_->WithReplica(group, [](Replica& replica) { replica.CampaignIfNew(); });
 }
 
 std::optional<GroupStatus> GroupHost::Status(GroupId group) const {

@@ -254,7 +254,13 @@ class GroupHost {
   // Leaves the term of a leader that is lost, once; see LeftTerm. Nobody is elected sooner for it.
   // kFailedPrecondition: GroupStatus::lost_leader is false. kUnavailable: not now.
   void LeaveTerm(GroupId group, LeaveCallback done);
-  // A drained node follows and stores, but never campaigns. All groups.
+  // True, as for a drained node: its replicas decline transfers, and campaign only in a group that
+  // has had no leader for three election timeouts. The others may lack entries that they have.
+  void SetLastResort(bool is_last_resort);
+  // Campaigns now if the group has never had an election. Repeat it, because the other voters may
+  // not have started yet.
+  void CampaignIfNew(GroupId group);
+  // False: no replica campaigns at all. For tests and benchmarks that choose the leader.
   void SetMayCampaign(bool may);
   // The bytes of bodies that this node may still store, and the peers that store none; see
   // BodyBudget.

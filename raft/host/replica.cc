@@ -54,8 +54,19 @@ bool OnlyMovesCommit(const AppendTask& task) {
 // that was lost gets no votes for as long.
 constexpr int kStandBackElections = 6;
 
+// By then the other voters have tried to be elected at least once, and most of them twice.
+constexpr int kLastResortElections = 3;
+
 // After a renewal that was refused: soon enough, and seldom enough to read the log for it.
 constexpr int kRenewAgainTicks = 10;
+
+template <typename Pending>
+void AnswerExpired(GroupId group, Pending& pending) {
+  std::exchange(pending.answer.done, nullptr)(ProposeResult{
+      MakeStatus(absl::StatusCode::kDeadlineExceeded,
+                 "group {}: not committed in time; the outcome is unknown", group.value()),
+      0, pending.term});
+}
 
 }  // namespace
 
@@ -134,7 +145,10 @@ void Replica::ProposeConfChange(const ConfChange& change, Answer answer, absl::D
 bool Replica::Tick(absl::Duration now, int heartbeat_phase) {
   now_ = now;
   if (votes_withheld_ticks_ > 0) --votes_withheld_ticks_;
-  if (stands_back_ticks_ > 0) StandBack(stands_back_ticks_ - 1);
+  if (stands_back_ticks_ > 0) --stands_back_ticks_;
+  leaderless_ticks_ = std::min(core_.role() == Role::kLeader ? 0 : leaderless_ticks_ + 1,
+                               kLastResortElections * options_.election_ticks);
+  FollowCampaignRules();
   if (ungreeted_ticks_ > 0) --ungreeted_ticks_;
   if (left_behind_ticks_ > 0 && --left_behind_ticks_ == 0) left_behind_ = kNoNode;
   const bool had_lost = leader_watch_.has_lost();
@@ -171,14 +185,7 @@ bool Replica::Tick(absl::Duration now, int heartbeat_phase) {
                                   "group {}: no quorum confirmed in time that this node leads",
                                   group_.value()));
   }
-  undecided_.Expire(now, [&](Undecided<Answer>::Pending& pending) {
-    ProposeCallback done = std::move(pending.answer.done);
-    pending.answer.done = nullptr;
-    done(ProposeResult{
-        MakeStatus(absl::StatusCode::kDeadlineExceeded,
-                   "group {}: not committed in time; the outcome is unknown", group_.value()),
-        0, pending.term});
-  });
+  undecided_.Expire(now, [&](auto& pending) { AnswerExpired(group_, pending); });
   // Also the way out for a lone voter whose first campaign was refused.
   if (single_voter_ && core_.role() == Role::kFollower) (void)core_.Campaign();
   PayDebts();
@@ -211,14 +218,45 @@ void Replica::Receive(Message message) {
       HeedUnborn(message) || ReceiveSnapshotOffer(message)) {
     return;
   }
+  if (message.type == MessageType::kTimeoutNow && !MayCampaign()) return DeclineTransfer(message);
+  if (message.type == MessageType::kHeartbeatResponse && message.reject)
+    return OnTransferDeclined(message);
   const bool arrived = message.type == MessageType::kAppendResponse && !message.reject;
   const NodeId from = message.from;
   const bool of_leader = IsLeaderMessage(message.type);
   const bool asks_vote = message.type == MessageType::kVote;
   (void)core_.Step(std::move(message));  // The core counts what it drops.
-  if (of_leader && from == core_.leader()) leader_watch_.Heard();
+  if (of_leader && from == core_.leader()) {
+    leader_watch_.Heard();
+    leaderless_ticks_ = 0;
+    FollowCampaignRules();
+  }
   if (asks_vote) leader_watch_.Asked(core_.term());
   if (arrived && offered_since_.contains(from)) OfferAgain(from);
+  PayDebts();
+}
+
+// A release that does not know this answer takes it for one to a heartbeat.
+void Replica::DeclineTransfer(const Message& request) {
+  if (request.term != core_.term() || request.from != core_.leader()) return;
+  Send({.type = MessageType::kHeartbeatResponse,
+        .to = request.from,
+        .from = options_.self,
+        .term = request.term,
+        .reject = true});
+}
+
+void Replica::OnTransferDeclined(const Message& answer) {
+  if (answer.term != core_.term() || !HandedOver() || answer.from != core_.transferring_to())
+    return;
+  (void)TransferLeadership(options_.self);
+  // A copy of the request may still arrive later, so the term is renewed all the same.
+  handed_over_ticks_ = 0;
+}
+
+void Replica::CampaignIfNew() {
+  if (core_.term() != 0) return;
+  (void)core_.Campaign();  // A pre-vote, which disturbs nobody if it fails.
   PayDebts();
 }
 
@@ -296,7 +334,12 @@ void Replica::AnswerLeaving() {
 
 void Replica::StandBack(int ticks) {
   stands_back_ticks_ = ticks;
-  core_.set_may_campaign(may_campaign_ && ticks == 0);
+  FollowCampaignRules();
+}
+
+bool Replica::MayCampaign() const {
+  const bool is_needed = leaderless_ticks_ >= kLastResortElections * options_.election_ticks;
+  return may_campaign_ && stands_back_ticks_ == 0 && (!is_last_resort_ || is_needed);
 }
 
 void Replica::BodyLost(const BodyKey& key, const absl::Status& why) {

@@ -110,8 +110,17 @@ class Replica {
   void LeaveTerm(LeaveCallback done);
   void SetMayCampaign(bool may) {
     may_campaign_ = may;
-    StandBack(stands_back_ticks_);
+    FollowCampaignRules();
   }
+  // GroupHost::SetLastResort().
+  void SetLastResort(bool is_last_resort) {
+    is_last_resort_ = is_last_resort;
+    FollowCampaignRules();
+  }
+  // GroupHost::CampaignIfNew().
+  void CampaignIfNew();
+  // Answers a kTimeoutNow that this replica will not obey, so that its leader need not wait.
+  void DeclineTransfer(const Message& request);
   // The body is of no use here, and no other member gave it, with what came of that. A leader whose
   // followers lack it can't send them the entry, and has nothing behind it committed: unless that
   // entry is, it makes way for those who have less.
@@ -149,6 +158,9 @@ class Replica {
   void PayDebts();  // What the core's Readys owe.
   // Does not campaign for so long, or until another node leads.
   void StandBack(int ticks);
+  bool MayCampaign() const;
+  void FollowCampaignRules() { core_.set_may_campaign(MayCampaign()); }
+  void OnTransferDeclined(const Message& answer);
   void Send(Message message);
   bool HandedOver() const {
     return core_.role() == Role::kLeader && core_.term() == handed_over_term_;
@@ -229,6 +241,8 @@ class Replica {
   // lease, except in an early election.
   int votes_withheld_ticks_ = 0;
   bool may_campaign_ = true;  // As the host wishes.
+  bool is_last_resort_ = false;
+  int leaderless_ticks_ = 0;  // Since this replica led, or heard from a leader.
   int stands_back_ticks_ = 0;
   // A replica that never wrote anything need not wait so: it tells no leader that it hears it.
   bool newborn_ = false;

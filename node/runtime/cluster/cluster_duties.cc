@@ -41,6 +41,9 @@ void ClusterDuties::Tick() {
     const bool elsewhere = group.leader != options_.self && TrustsLeader(group) &&
                            !broken_links_.contains(group.leader);
     parts_.leaders.SetElsewhere(group.group, elsewhere ? group.leader : NodeId{});
+    // So a new group need not move.
+    if (group.term == 0 && HomeAmongServing(group) == options_.self)
+      parts_.host.CampaignIfNew(group.group);
   }
   const std::optional<GroupId> fallback =
       grace_.Update(groups, parts_.leaders, parts_.clock.SinceBoot());
@@ -301,7 +304,7 @@ absl::Time ClusterDuties::SystemTime() const {
 
 void ClusterDuties::FollowClock(bool off) {
   if (std::exchange(clock_off_, off) == off) return;
-  parts_.host.SetMayCampaign(!off && !draining());
+  parts_.host.SetLastResort(off || draining());
 }
 
 void ClusterDuties::Place(std::vector<raft::GroupStatus> groups, absl::Duration now) {
@@ -444,6 +447,12 @@ bool ClusterDuties::IsStoreOnly(NodeId node) const {
   return heard && heard->beat.store_only();
 }
 
+NodeId ClusterDuties::HomeAmongServing(const raft::GroupStatus& group) const {
+  std::vector<NodeId> homes = group.voters;
+  std::erase_if(homes, [this](NodeId voter) { return IsStoreOnly(voter); });
+  return HomeOf(group.group, std::move(homes));
+}
+
 bool ClusterDuties::Refuses(NodeId node) const {
   const std::optional<HeardBeat> heard = HeardLately(node);
   return heard && (heard->beat.draining() || heard->beat.fitness().clock_off() ||
@@ -495,6 +504,12 @@ absl::Status ClusterDuties::HandOverOnRequest(GroupId group, NodeId target,
     return MakeStatus(absl::StatusCode::kFailedPrecondition,
                       "node {} is store-only, so it leads no group", target.value());
   }
+  const auto member = status->members.find(target);
+  if (!stays && member != status->members.end() && !member->second.active) {
+    return MakeStatus(absl::StatusCode::kFailedPrecondition,
+                      "node {} does not respond, so it cannot take over group {}", target.value(),
+                      group.value());
+  }
   {
     MutexLock lock(mutex_);
     placement_.OnMoved(group, parts_.clock.SinceBoot());
@@ -526,9 +541,7 @@ NodeId ClusterDuties::BestFollower(const raft::GroupStatus& group, bool willing_
   const std::vector<NodeId>& choice = willing.empty() && !willing_only ? fit : willing;
   if (choice.empty()) return NodeId{};
   // At home it need not move again.
-  std::vector<NodeId> homes = group.voters;
-  std::erase_if(homes, [this](NodeId voter) { return IsStoreOnly(voter); });
-  const NodeId home = HomeOf(group.group, homes);
+  const NodeId home = HomeAmongServing(group);
   if (std::find(choice.begin(), choice.end(), home) != choice.end()) return home;
   return choice[group.group.value() % choice.size()];
 }
@@ -551,13 +564,15 @@ void ClusterDuties::HandOverLed(const std::vector<raft::GroupStatus>& groups) {
 
 void ClusterDuties::HandOverAll() {
   draining_.store(true);
-  parts_.host.SetMayCampaign(false);
+  parts_.host.SetLastResort(true);
+  parts_.peers.BeatSoon();
   HandOverLed(parts_.groups.Statuses());
 }
 
 void ClusterDuties::TakePartAgain() {
   draining_.store(false);
-  parts_.host.SetMayCampaign(!parts_.load.clock_state().off);
+  parts_.host.SetLastResort(parts_.load.clock_state().off);
+  parts_.peers.BeatSoon();
 }
 
 bool ClusterDuties::LeadsAnything() const {

@@ -79,10 +79,13 @@ class ClusterDuties {
   void Tick();
   peer_call::Beat MakeBeat() const;
 
-  // Groups led here go to other nodes, as far as there are any that can lead, and this node does
-  // not campaign any more. What comes of it shows in LeadsAnything(); Tick() tries again until
-  // TakePartAgain().
+  // Groups led here go to other nodes, as far as there are any that can lead, and this node
+  // campaigns only as a last resort. What comes of it shows in LeadsAnything(); Tick() tries again
+  // until TakePartAgain().
   void HandOverAll();
+  // While a drain is being judged, status heartbeats already report it, and nothing else changes.
+  // So of two simultaneous drains, at least one sees the other. Calls must be paired.
+  void MarkDrain(bool is_marked) { drain_marks_ += is_marked ? 1 : -1; }
   // Takes part again.
   void TakePartAgain();
   // For an operator, wherever the request came in. kFailedPrecondition: not led here, or `target`
@@ -165,6 +168,8 @@ class ClusterDuties {
   bool MayTake(NodeId node) const;
   // By its last heartbeat, however old.
   bool IsStoreOnly(NodeId node) const;
+  // Store-only nodes are home to no group.
+  NodeId HomeAmongServing(const raft::GroupStatus& group) const;
   // It says that it does not stand for election, or that it would hand the group back.
   bool Refuses(NodeId node) const;
 
@@ -172,6 +177,7 @@ class ClusterDuties {
   const Options options_;
   const absl::Time started_;
   std::atomic<bool> draining_{false};
+  std::atomic<int> drain_marks_{0};
   std::atomic<bool> beginning_{false};
   bool was_current_ = true;  // At the last look.
   bool begun_ = false;

@@ -67,7 +67,7 @@ peer_call::Beat ClusterDuties::MakeBeat() const {
   if (!ready.ok()) {
     beat.set_not_ready_reason(std::string(Message(ready).substr(0, kBeatTextBytesMax)));
   }
-  beat.set_draining(draining());
+  beat.set_draining(drain_marks_ > 0 || draining());
   beat.set_store_only(parts_.health.store_only());
   parts_.load.FillBeat(&beat);
   FillMoves(&beat);

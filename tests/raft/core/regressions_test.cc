@@ -647,6 +647,19 @@ TEST(RegressionTest, ALeaderMayResign) {
   EXPECT_GT(node.core().term(), term);
 }
 
+TEST(RegressionTest, AReplicaThatMayNotCampaignLetsTheLeadersLeaseExpire) {
+  OneCore node({1, 2, 3});
+  node.core().set_may_campaign(false);
+  ASSERT_TRUE(node.core().Step(From(2, MessageType::kHeartbeat, 1)).ok());
+  for (int i = 0; i < node.options().election_ticks; ++i) node.core().Tick();
+  for (int i = 0; i < 4 * node.options().election_ticks; ++i) {
+    node.Settle();
+    ASSERT_TRUE(node.core().Step(From(3, MessageType::kPreVote, 2)).ok());
+    ASSERT_TRUE(Sent(node.Settle(), MessageType::kPreVoteResponse)) << "tick " << i;
+    node.core().Tick();
+  }
+}
+
 // Peers may not speak for a node's own storage.
 TEST(RegressionTest, LocalMessagesAreRefusedFromPeers) {
   OneCore node({1, 2, 3});

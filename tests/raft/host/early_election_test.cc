@@ -55,7 +55,7 @@ TEST_F(EarlyElectionTest, TheSecondVoterLeadsIfTheFirstLacksEntries) {
 }
 
 TEST_F(EarlyElectionTest, ADrainedVoterOnlyVotes) {
-  cluster_.host(first_).SetMayCampaign(false);
+  cluster_.host(first_).SetLastResort(true);
   cluster_.Crash(leader_);
   Close({first_, second_});
   EXPECT_EQ(LeaderAfter(2), second_);

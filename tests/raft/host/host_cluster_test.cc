@@ -233,6 +233,52 @@ TEST(HostClusterTest, AHandOverMovesLeadershipAndIsVisibleWhileItLasts) {
   EXPECT_EQ(cluster.machine(first).leads_in(), 0u);
 }
 
+TEST(HostClusterTest, ADeclinedTransferEndsAtOnce) {
+  HostCluster cluster(3);
+  const NodeId leader = cluster.AwaitLeader();
+  const NodeId drained = Others(cluster, leader)[0];
+  ASSERT_TRUE(cluster.Propose(leader, "x").status.ok());
+  cluster.host(drained).SetLastResort(true);
+  cluster.host(leader).TransferLeadership(kGroup, drained);
+  cluster.Settle();
+  cluster.Tick();
+  const GroupStatus status = *cluster.host(leader).Status(kGroup);
+  EXPECT_TRUE(status.leading && !status.handing_over);
+  EXPECT_TRUE(cluster.Propose(leader, "y").status.ok());
+}
+
+TEST(HostClusterTest, ALastResortLeadsIfTheOtherVoterLacksEntries) {
+  HostCluster cluster(3);
+  const NodeId leader = cluster.AwaitLeader();
+  const NodeId drained = Others(cluster, leader)[0];
+  const NodeId behind = Others(cluster, leader)[1];
+  cluster.host(drained).SetLastResort(true);
+  cluster.Crash(behind);
+  ASSERT_TRUE(cluster.Propose(leader, "x").status.ok());
+  cluster.Crash(leader);
+  cluster.Restart(behind);
+  EXPECT_TRUE(cluster.RunUntil([&] { return cluster.Leader() == drained; }));
+}
+
+TEST(HostClusterTest, ALastResortLeavesTheElectionToAVoterThatCanWinIt) {
+  HostCluster cluster(3);
+  const NodeId leader = cluster.AwaitLeader();
+  cluster.host(Others(cluster, leader)[0]).SetLastResort(true);
+  ASSERT_TRUE(cluster.Propose(leader, "x").status.ok());
+  cluster.Crash(leader);
+  EXPECT_EQ(cluster.AwaitLeader(), Others(cluster, leader)[1]);
+}
+
+TEST(HostClusterTest, OnlyANewGroupIsTakenWithoutATimeout) {
+  HostCluster cluster(3);
+  cluster.host(NodeId(2)).CampaignIfNew(kGroup);
+  cluster.Settle();
+  EXPECT_EQ(cluster.Leader(), NodeId(2));
+  cluster.host(NodeId(3)).CampaignIfNew(kGroup);
+  cluster.Settle();
+  EXPECT_EQ(cluster.host(NodeId(3)).Status(kGroup)->leader, NodeId(2));
+}
+
 TEST(HostClusterTest, ALeaderKnowsHowFarItsFollowersAre) {
   HostCluster cluster(3);
   const NodeId leader = cluster.AwaitLeader();
