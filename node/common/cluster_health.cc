@@ -246,6 +246,15 @@ std::string QuorumLoss(const admin::ClusterStatusResponse& cluster) {
                 fmt::join(missing, " and "), advice);
 }
 
+std::string WarningAboutStop(const admin::ClusterStatusResponse& cluster, uint64_t node) {
+  const Voters voters = VotersOf(cluster);
+  if (!voters.IsQuorum(voters.voting) || voters.IsQuorum(voters.voting & ~voters.BitOf(node)))
+    return "";
+  const uint32_t out = voters.all() & ~voters.voting;
+  return format("stopping node {} stops all mail, because the other nodes have no quorum{}", node,
+                out == 0 ? "" : format(" while node {} is out", voters.ids[std::countr_zero(out)]));
+}
+
 absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse& cluster,
                                              NodeCommand command, uint64_t node, bool force) {
   const Voters now = VotersOf(cluster);
@@ -271,6 +280,9 @@ absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse&
                    now.ids[std::countr_zero(out)],
                    command == NodeCommand::kRemove ? "remove" : "replace"),
         "force", ", or add --force");
+  }
+  if (command == NodeCommand::kDrain && after.failures >= 0) {
+    if (std::string warning = WarningAboutStop(cluster, node); !warning.empty()) return warning;
   }
   if (after.failures >= before) return "";
   if (after.failures < 0) return format("mail has stopped: {}", after.LimitText());

@@ -47,9 +47,12 @@ FaultTolerance FaultToleranceOf(const admin::ClusterStatusResponse& cluster);
 // If too few nodes vote: a sentence that names the missing ones and the runbook. Otherwise empty.
 std::string QuorumLoss(const admin::ClusterStatusResponse& cluster);
 
+// A sentence if the cluster has a quorum only with `node`; otherwise empty.
+std::string WarningAboutStop(const admin::ClusterStatusResponse& cluster, uint64_t node);
+
 // Judges a command by the fault tolerance that it would leave. Returns a warning if that is lower,
-// and otherwise "". Without `force`, kFailedPrecondition if the command would stop mail, or remove
-// or replace a healthy node while another is out.
+// for a drain also WarningAboutStop(), and otherwise "". Without `force`, kFailedPrecondition if
+// the command would stop mail, or remove or replace a healthy node while another is out.
 enum class NodeCommand : uint8_t { kDrain, kRemove, kReplace, kRestart };
 absl::StatusOr<std::string> JudgeNodeCommand(const admin::ClusterStatusResponse& cluster,
                                              NodeCommand command, uint64_t node, bool force);

@@ -97,6 +97,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   std::vector<Endpoint> bound() const;
   void Start();
   void SetPaused(bool paused);
+  void EndSessions() { ForEachSession(&Session::End); }
   void Stop(absl::Duration deadline, std::function<void()> done);
   size_t sessions() const {
     MutexLock lock(mutex_);
@@ -492,6 +493,7 @@ void Listener::Stop(absl::Duration deadline, std::function<void()> done) {
   impl_->Stop(deadline, std::move(done));
 }
 void Listener::SetPaused(bool paused) { impl_->SetPaused(paused); }
+void Listener::EndSessions() { impl_->EndSessions(); }
 size_t Listener::sessions() const { return impl_->sessions(); }
 
 }  // namespace holdfast::smtp

@@ -88,6 +88,8 @@ class Listener {
   // While paused, a new connection gets 421 and a close, and sessions end with 421 before their
   // next transaction: those that were open when the pause began end, whatever follows. Thread-safe.
   void SetPaused(bool paused);
+  // Session::End() for every open session. Thread-safe.
+  void EndSessions();
 
   size_t sessions() const;
 

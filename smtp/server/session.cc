@@ -172,7 +172,9 @@ asio::awaitable<absl::Status> Session::ReadMore() {
   }
   if (io.code() == absl::StatusCode::kCancelled && !stream_->closed()) {
     end_ = io;
-    co_return absl::OkStatus();  // Stop() was called, and the core knows.
+    // After Stop() the core knows; End() may have interrupted a transaction.
+    if (!core_.between_transactions()) core_.OnShutdown();
+    co_return absl::OkStatus();
   }
   co_return io;
 }
@@ -329,6 +331,11 @@ void Session::ReportTlsFailure(const absl::Status& why) {
 void Session::Stop() {
   core_.Stop();
   if (core_.between_transactions()) stream_->StopReading();
+}
+
+void Session::End() {
+  core_.Stop();
+  stream_->StopReading();
 }
 
 void Session::Abort() {

@@ -63,6 +63,8 @@ class Session {
 
   // An open transaction goes on to its answer; then, or at once without one, 421 and the end.
   void Stop();
+  // As Stop(), but a transaction that needs more input from the client gets 421 too.
+  void End();
   // Cuts the connection now. A commit or check in progress is still waited for, unheard.
   void Abort();
 

@@ -357,6 +357,11 @@ void SessionCore::OnTimeout() {
   CloseWith421({4, 4, 2}, RefusalReason::kSilent, "Timeout exceeded");
 }
 
+void SessionCore::OnShutdown() {
+  verb_ = "";
+  CloseWith421({4, 3, 2}, RefusalReason::kNotReady, "Service is shutting down");
+}
+
 std::string SessionCore::UnreportedFailure() const {
   if (has_reported_) return "";
   if (!first_protocol_error_.empty()) return "no mail followed the reply " + first_protocol_error_;

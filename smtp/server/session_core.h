@@ -103,6 +103,8 @@ class SessionCore {
 
   // The client was silent for too long, or the session is too old: 421, then kClose.
   void OnTimeout();
+  // The server waits no longer for the transaction: 421, then kClose.
+  void OnShutdown();
   // Stop as soon as no transaction is open: 421 then, or to the next command. At any time.
   void Stop() { stopping_ = true; }
   // Stop() would end it at once: no transaction is open.

@@ -309,9 +309,9 @@ void HostSim::Calm() {
     node.StopInOrder();
     return StartLater(node);
   }
-  node.host().SetMayCampaign(false);
+  node.host().SetLastResort(true);
   loop_.After(UpTo(absl::Seconds(4)), [&node, life = node.life()] {
-    if (node.running() && node.life() == life) node.host().SetMayCampaign(true);
+    if (node.running() && node.life() == life) node.host().SetLastResort(false);
   });
 }
 
@@ -369,7 +369,7 @@ void HostSim::Heal() {
     node->disk().DontFail();
     if (node->running()) {
       node->PauseUntil(loop_.now());
-      node->host().SetMayCampaign(true);
+      node->host().SetLastResort(false);
     }
   }
   // Those that are stopping come down first, each when its disk has done what it is at.

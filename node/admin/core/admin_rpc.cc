@@ -20,9 +20,10 @@ class ClusterHandlers {
  public:
   explicit ClusterHandlers(const AdminParts& parts) : parts_(parts) {}
 
-  absl::Status GetStatus(const AdminCall&, const admin::ClusterStatusRequest&,
+  absl::Status GetStatus(const AdminCall&, const admin::ClusterStatusRequest& request,
                          admin::ClusterStatusResponse* response) const {
-    return parts_.cluster.Status(response);
+    return request.ask_nodes() ? parts_.cluster.AskNodes(response)
+                               : parts_.cluster.Status(response);
   }
 
   absl::Status Checksums(const AdminCall& call, const admin::ClusterChecksumsRequest&,

@@ -195,7 +195,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     const absl::Duration until = parts_.clock.SinceBoot() + kHealthPatience;
     while (true) {
       admin::ClusterStatusResponse cluster;
-      HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Status(&cluster));
+      HOLDFAST_RETURN_IF_ERROR(parts_.cluster.AskNodes(&cluster));
       for (admin::ClusterNode& node : *cluster.mutable_nodes()) {
         if (!keeps_store && node.node_id() == cluster.node_id()) node.clear_store_damaged();
       }
@@ -220,9 +220,8 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     if (left.done() || !keeps_store) return CheckOthers(keeps_store);
     return WithCliHint(
         MakeStatus(absl::StatusCode::kFailedPrecondition,
-                   "the node was not idle at the deadline (groups led: {}, attempts: {}, "
-                   "sessions: {})",
-                   left.groups_led(), left.attempts_running(), left.sessions()),
+                   "the node was not idle at the deadline (groups led: {}, attempts: {})",
+                   left.groups_led(), left.attempts_running()),
         "; allow more time with --deadline");
   }
 
@@ -305,13 +304,15 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
 
   void Forecast(NodeCommand command, admin::NodeMaintainResponse* response) const {
     admin::ClusterStatusResponse cluster;
-    parts_.cluster.Status(&cluster).IgnoreError();  // Only counts of messages may be missing.
+    parts_.cluster.AskNodes(&cluster).IgnoreError();  // Only counts of messages may be missing.
     const uint64_t self = parts_.self.value();
     const int before = FaultToleranceOf(cluster).failures;
     response->set_failures_before(before);
     response->set_failures_during(
         std::min(before, FaultToleranceAfter(cluster, command, self).failures));
     response->set_needs_force(!JudgeNodeCommand(cluster, command, self, /*force=*/false).ok());
+    if (const std::string warning = WarningAboutStop(cluster, self); !warning.empty())
+      response->set_warning(warning);
   }
 
   absl::Status DrainForOperator(const AdminCall& call, const admin::NodeMaintainRequest& asked,
@@ -363,7 +364,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
                                                 ? format("settings of node {}", settings.node_id())
                                                 : settings.token()));
     admin::ClusterStatusResponse cluster;
-    HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Status(&cluster));
+    HOLDFAST_RETURN_IF_ERROR(parts_.cluster.AskNodes(&cluster));
     // With one or two nodes, mail pauses in any case.
     const bool drains = !ClusterProblem(cluster, cluster.node_id()).empty() ||
                         WhyIndispensable(cluster, cluster.node_id()).empty();

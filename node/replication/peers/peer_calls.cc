@@ -189,6 +189,7 @@ absl::Status CheckPeerRequest(const peer_call::Request& request) {
     case peer_call::Request::kPace:
     case peer_call::Request::kReadDirectory:
     case peer_call::Request::kReadiness:
+    case peer_call::Request::kFreshBeat:
     case peer_call::Request::kHistoryPart:
       return absl::OkStatus();
     case peer_call::Request::kForward:
@@ -235,7 +236,8 @@ absl::StatusOr<peer_call::Answer> DecodeAnswer(std::string_view bytes) {
       HOLDFAST_RETURN_IF_ERROR(CheckUnderWay(answer.under_way()));
       return answer;
     case peer_call::Answer::kBeat:
-      HOLDFAST_RETURN_IF_ERROR(CheckBeat(answer.beat()));
+    case peer_call::Answer::kFreshBeat:
+      HOLDFAST_RETURN_IF_ERROR(CheckBeat(answer.has_beat() ? answer.beat() : answer.fresh_beat()));
       return answer;
     case peer_call::Answer::kForming:
       HOLDFAST_RETURN_IF_ERROR(CheckForming(answer.forming()));

@@ -26,6 +26,7 @@ constexpr absl::Duration kFormingTimeout = absl::Seconds(2);
 constexpr absl::Duration kJoiningTimeout = absl::Seconds(6);  // It is a proposal.
 constexpr absl::Duration kFormingPause = absl::Milliseconds(200);
 constexpr absl::Duration kFormingNotice = absl::Seconds(10);
+constexpr size_t kBeatAskersMax = 64;
 constexpr char kMovesFile[] = "/peer_addresses";
 constexpr char kOwnDuplicateText[] =
     "this process is refused because another one has the same node ID: stop it, or stop the other "
@@ -333,6 +334,14 @@ void PeerRoom::ServeCalls(const absl::Status& loaded) {
                 beats_.Put(peer, std::move(*request.mutable_beat()), clock_.SinceBoot());
                 reply(peer_call::Answer());
               });
+  gate_.Serve(peer_call::Request::kFreshBeat, [this](NodeId, peer_call::Request, auto reply) {
+    {
+      MutexLock lock(mutex_);
+      if (makes_beats_ && beat_askers_.size() < kBeatAskersMax)
+        return beat_askers_.push_back(std::move(reply));
+    }
+    reply(absl::UnavailableError("the node is starting, stopping or busy"));
+  });
 }
 
 absl::Status PeerRoom::Start(const absl::StatusOr<bool>& has_store) {
@@ -584,8 +593,14 @@ absl::Status PeerRoom::CheckFormationOfPeers() {
 
 void PeerRoom::Open(raft::GroupHost& host, std::function<peer_call::Beat()> make_beat) {
   make_beat_ = std::move(make_beat);
+  makes_beats_ = true;
   gate_.Open(host);
   learns_addresses_.store(true, std::memory_order_release);
+}
+
+std::vector<PeerAnswer> PeerRoom::TakeBeatAskers() {
+  MutexLock lock(mutex_);
+  return std::exchange(beat_askers_, {});
 }
 
 void PeerRoom::Tick() {
@@ -593,6 +608,11 @@ void PeerRoom::Tick() {
   if (told_.exchange(false, std::memory_order_acq_rel)) UpdatePeers();
   gate_.Tick();
   FollowMoves();
+  for (const PeerAnswer& reply : TakeBeatAskers()) {
+    peer_call::Answer answer;
+    *answer.mutable_fresh_beat() = make_beat_();
+    reply(std::move(answer));
+  }
   const bool soon = beat_soon_.exchange(false, std::memory_order_acq_rel);
   if (!soon && clock_.SinceBoot() < next_beat_) return;
   next_beat_ = clock_.SinceBoot() + kBeatInterval;
@@ -653,6 +673,9 @@ void PeerRoom::AddCounters(MetricRegistry& registry) const {
 }
 
 void PeerRoom::Stop() {
+  makes_beats_ = false;
+  for (const PeerAnswer& reply : TakeBeatAskers())
+    reply(absl::UnavailableError("the node is stopping"));
   addresses_.Stop();
   saver_.reset();
   if (transport_ != nullptr) transport_->Stop();

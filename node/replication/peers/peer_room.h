@@ -142,6 +142,7 @@ class PeerRoom final : public Peers {
  private:
   absl::Status LoadRecord(bool formed);
   void ServeCalls(const absl::Status& loaded);
+  std::vector<PeerAnswer> TakeBeatAskers();
   // One question to every peer; what they said is in forming_.
   absl::Status FormingRound();
   // One question to every peer; OK: a member let us begin.
@@ -172,6 +173,8 @@ class PeerRoom final : public Peers {
   std::map<std::string, std::string> substitutes_ ABSL_GUARDED_BY(mutex_);
   absl::Duration refused_as_duplicate_ ABSL_GUARDED_BY(mutex_) = -absl::InfiniteDuration();
   std::string next_certificate_ ABSL_GUARDED_BY(mutex_);
+  // They wait for Tick(), because heartbeats are made in the timers context.
+  std::vector<PeerAnswer> beat_askers_ ABSL_GUARDED_BY(mutex_);
   std::set<NodeId> told_absence_ ABSL_GUARDED_BY(mutex_);
   absl::Duration next_absence_ = -absl::InfiniteDuration();
   std::atomic<bool> learns_addresses_{false};
@@ -183,6 +186,7 @@ class PeerRoom final : public Peers {
   std::function<void(const std::string&)> tell_waiting_ = [](const std::string&) {};
   absl::Duration next_beat_ = -absl::InfiniteDuration();
   std::atomic<bool> beat_soon_{false};
+  std::atomic<bool> makes_beats_{false};  // From Open() to Stop().
   std::atomic<uint64_t> calls_{0};
   // Runs SaveMoves(), because a sync would delay Raft's clock. Started by the first move.
   std::unique_ptr<ThreadContext> saver_;

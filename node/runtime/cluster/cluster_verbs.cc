@@ -22,12 +22,42 @@ constexpr absl::Duration kOpenWait = absl::Seconds(5);
 constexpr absl::Duration kIdleWait = absl::Seconds(1);
 constexpr absl::Duration kTransferWait = absl::Seconds(10);
 constexpr absl::Duration kAskLeaderTimeout = absl::Seconds(2);
+constexpr absl::Duration kAskNodesTimeout = absl::Seconds(2);
+constexpr absl::Duration kJudgePatience = absl::Seconds(3);
+// From the deadline of a drain until its sessions have sent their last reply.
+constexpr absl::Duration kSessionEndTime = absl::Seconds(1);
 // An answer needs time to travel before the caller's own deadline.
 constexpr absl::Duration kAnswerTime = absl::Milliseconds(200);
 
 }  // namespace
 
 absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const {
+  return StatusBy(parts_.room.beats().All(), response);
+}
+
+absl::Status ClusterVerbs::AskNodes(admin::ClusterStatusResponse* response) const {
+  peer_call::Request request;
+  request.mutable_fresh_beat();
+  auto answers = parts_.room
+                     .CallAll(parts_.room.peers(), request, kAskNodesTimeout, parts_.clock,
+                              parts_.self, /*answer_here=*/nullptr)
+                     .Wait([this] { return stopping_.load(); });
+  std::map<NodeId, HeardBeat> heard = parts_.room.beats().All();
+  const absl::Duration now = parts_.clock.SinceBoot();
+  for (auto& [node, answer] : answers) {
+    if (answer.ok()) {
+      heard[node].beat = std::move(*answer->mutable_fresh_beat());
+      heard[node].heard = now;
+    } else if (heard.contains(node) && !absl::IsUnimplemented(answer.status())) {
+      // A node of 0.7.0 runs if it refuses the question, and is judged by its last heartbeat.
+      heard[node].heard = std::min(heard[node].heard, now - kSilentAfter);
+    }
+  }
+  return StatusBy(std::move(heard), response);
+}
+
+absl::Status ClusterVerbs::StatusBy(std::map<NodeId, HeardBeat> heard,
+                                    admin::ClusterStatusResponse* response) const {
   ClusterFacts facts;
   facts.cluster_id = parts_.store.identity().cluster_id;
   facts.self = parts_.self;
@@ -39,6 +69,7 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
   if (std::ranges::any_of(parts_.room.peers(), has_left)) UpdateConnections();
   facts.address_of = [this](NodeId node) { return parts_.room.AddressOf(node); };
   facts.own = parts_.cluster.MakeBeat();
+  facts.own.set_draining(parts_.cluster.draining());  // A mark is only for the others.
   facts.own.set_admin_port(parts_.admin_port);
   *facts.own.mutable_ports() = parts_.ports;
   if (const std::optional<Problem> late = parts_.health.Find(Problem::kReplicationStalled)) {
@@ -47,7 +78,7 @@ absl::Status ClusterVerbs::Status(admin::ClusterStatusResponse* response) const 
     problem.set_text(late->text);
     facts.own.add_problems(problem.SerializeAsString());
   }
-  facts.heard = parts_.room.beats().All();
+  facts.heard = std::move(heard);
   facts.absences = parts_.room.gate().Absences();
   facts.connection_errors = parts_.room.ConnectionErrors();
   facts.groups = parts_.groups.Statuses();
@@ -155,7 +186,9 @@ absl::Status ClusterVerbs::Transfer(const admin::ClusterTransferRequest& request
       response->set_leader_node_id(target.value());
       return absl::OkStatus();
     }
-    if (parts_.clock.Now() >= until || stopping_.load()) break;
+    // Also if the target has declined, after which the leader renews its term.
+    const bool has_failed = now && now->term > status->term && now->leader != NodeId{};
+    if (has_failed || parts_.clock.Now() >= until || stopping_.load()) break;
     std::this_thread::sleep_for(kLookInterval);
   }
   return WithCliHint(
@@ -166,16 +199,37 @@ absl::Status ClusterVerbs::Transfer(const admin::ClusterTransferRequest& request
 }
 
 absl::StatusOr<std::string> ClusterVerbs::Judge(NodeCommand command, NodeId node, bool force,
-                                                absl::Time deadline) const {
-  // A node that has just returned to service says so with its next status heartbeat.
-  const absl::Time until = std::min(deadline - kAnswerTime, parts_.clock.Now() + absl::Seconds(3));
+                                                absl::Time deadline,
+                                                const std::function<void()>& act) const {
+  // Another node may be about to return to service, or have withdrawn its own drain.
+  const absl::Time until = std::min(deadline - kAnswerTime, parts_.clock.Now() + kJudgePatience);
+  const std::vector<NodeId> members = Members();
+  const auto rank = std::ranges::find(members, parts_.self) - members.begin();
+  const bool marks = command == NodeCommand::kDrain;
   while (true) {
+    if (marks) parts_.cluster.MarkDrain(true);
     admin::ClusterStatusResponse status;
-    Status(&status).IgnoreError();  // Only counts of messages can be missing.
+    AskNodes(&status).IgnoreError();  // Only counts of messages can be missing.
     absl::StatusOr<std::string> verdict = JudgeNodeCommand(status, command, node.value(), force);
+    if (verdict.ok() && act) act();
+    if (marks) parts_.cluster.MarkDrain(false);
+    if (marks) parts_.room.BeatSoon();
     if (verdict.ok() || parts_.clock.Now() >= until || stopping_.load()) return verdict;
+    // Nodes that have refused each other's drains try again one after another.
+    std::this_thread::sleep_for(std::chrono::milliseconds(150 * (rank + 1)));
+  }
+}
+
+bool ClusterVerbs::AwaitIdle(absl::Time until) const {
+  while (parts_.clock.Now() < until && !stopping_.load()) {
+    if (parts_.sessions() == 0 && HasHandedOver()) return true;
     std::this_thread::sleep_for(kLookInterval);
   }
+  return false;
+}
+
+bool ClusterVerbs::HasHandedOver() const {
+  return !parts_.cluster.LeadsAnything() && parts_.queues.AskIdle(kIdleWait);
 }
 
 absl::Status ClusterVerbs::Drain(const admin::NodeDrainRequest& request, absl::Time deadline,
@@ -185,21 +239,24 @@ absl::Status ClusterVerbs::Drain(const admin::NodeDrainRequest& request, absl::T
         "this is a single node, so no other node can take its groups; stop it, and its mail stays "
         "queued on disk");
   }
-  HOLDFAST_ASSIGN_OR_RETURN(*response->mutable_warning(),
-                            Judge(NodeCommand::kDrain, parts_.self, request.force(), deadline));
+  const auto begin = [this] {
+    Log(LogLevel::kInfo, "draining");
+    parts_.health.SetDraining(true);
+    parts_.pause_listener(true);
+    parts_.cluster.HandOverAll();
+  };
+  HOLDFAST_ASSIGN_OR_RETURN(*response->mutable_warning(), Judge(NodeCommand::kDrain, parts_.self,
+                                                                request.force(), deadline, begin));
   const absl::Duration wait = request.deadline_seconds() == 0
                                   ? parts_.drain_deadline
                                   : absl::Seconds(request.deadline_seconds());
-  const absl::Time until = std::min(deadline - kAnswerTime, parts_.clock.Now() + wait);
-  Log(LogLevel::kInfo, "draining");
-  parts_.health.SetDraining(true);
-  parts_.pause_listener(true);
-  parts_.cluster.HandOverAll();
-  bool done = false;
-  while (!done && parts_.clock.Now() < until && !stopping_.load()) {
-    done = !parts_.cluster.LeadsAnything() && parts_.sessions() == 0 &&
-           parts_.queues.AskIdle(kIdleWait);
-    if (!done) std::this_thread::sleep_for(kLookInterval);
+  const absl::Time until =
+      std::min(deadline - kAnswerTime - kSessionEndTime, parts_.clock.Now() + wait);
+  bool done = AwaitIdle(until);
+  if (!done && !stopping_.load() && parts_.cluster.draining()) {
+    // A client without a 250 tries again, so no session can keep the node from being stopped.
+    parts_.end_sessions();
+    done = AwaitIdle(parts_.clock.Now() + kSessionEndTime) || HasHandedOver();
   }
   response->set_done(done);
   response->set_sessions(static_cast<uint32_t>(parts_.sessions()));

@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -45,6 +46,7 @@ class ClusterVerbs {
     absl::Duration drain_deadline;
     // Stops and starts the taking of mail at command boundaries; see smtp::Listener::SetPaused().
     std::function<void(bool)> pause_listener;
+    std::function<void()> end_sessions;  // smtp::Listener::EndSessions().
     std::function<size_t()> sessions;
     uint16_t admin_port = 0;  // 0: none.
     peer_call::Ports ports = {};
@@ -54,7 +56,11 @@ class ClusterVerbs {
 
   explicit ClusterVerbs(const Parts& parts) : parts_(parts) {}
 
+  // By status heartbeats, which are up to a second old.
   absl::Status Status(admin::ClusterStatusResponse* response) const;
+  // The same for a command that decides about safety. It asks each node, and counts one that does
+  // not answer within two seconds as down.
+  absl::Status AskNodes(admin::ClusterStatusResponse* response) const;
   // What the cluster has agreed to speak, as far as this node knows.
   uint32_t feature_level() const { return parts_.level.agreed(); }
   // What the other nodes told last.
@@ -86,7 +92,7 @@ class ClusterVerbs {
              std::function<void(absl::StatusOr<peer_call::Answer>)> done);
 
   // Once the node leads nothing and nothing is under way, or the time is up; the node stays
-  // drained.
+  // drained. Sessions that are open at the deadline get 421.
   absl::Status Drain(const admin::NodeDrainRequest& request, absl::Time deadline,
                      admin::NodeDrainResponse* response);
   absl::Status Undrain();
@@ -95,12 +101,19 @@ class ClusterVerbs {
   void SetStopping() { stopping_.store(true); }
 
  private:
-  // See JudgeNodeCommand().
+  absl::Status StatusBy(std::map<NodeId, HeardBeat> heard,
+                        admin::ClusterStatusResponse* response) const;
+  // JudgeNodeCommand() by AskNodes(). If the command is allowed, calls `act` while a drain is still
+  // marked (ClusterDuties::MarkDrain()).
   absl::StatusOr<std::string> Judge(NodeCommand command, NodeId node, bool force,
-                                    absl::Time deadline) const;
+                                    absl::Time deadline,
+                                    const std::function<void()>& act = nullptr) const;
+  // Until HasHandedOver(), and no session is open.
+  bool AwaitIdle(absl::Time until) const;
+  // The node leads no group, and runs no attempt.
+  bool HasHandedOver() const;
   // ProposeAndWait() in the control group; kDeadlineExceeded: not known in time.
   absl::Status Decide(command::Command command, absl::Time deadline);
-  bool IsAlive(NodeId node) const;
   // Whether every group can spare it, by the list of that version.
   absl::Status MayRemoveNow(NodeId node, uint64_t* version) const;
   // With this node, ascending. From the applied state, because the connections follow later.

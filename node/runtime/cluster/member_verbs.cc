@@ -30,12 +30,6 @@ bool WasAdded(const admin::ClusterJoinRequest& request, const std::vector<NodeRo
 
 }  // namespace
 
-bool ClusterVerbs::IsAlive(NodeId node) const {
-  if (node == parts_.self) return true;
-  const std::optional<HeardBeat> heard = parts_.room.beats().Of(node);
-  return heard && parts_.clock.SinceBoot() - heard->heard < kSilentAfter;
-}
-
 absl::Status ClusterVerbs::Decide(command::Command command, absl::Time deadline) {
   HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
   absl::Status status =
@@ -147,7 +141,12 @@ absl::Status ClusterVerbs::Join(const admin::ClusterJoinRequest& request, const 
 absl::Status ClusterVerbs::MayRemoveNow(NodeId node, uint64_t* version) const {
   const std::vector<NodeRow> rows = parts_.cluster.nodes(version);
   admin::ClusterStatusResponse status;
-  HOLDFAST_RETURN_IF_ERROR(Status(&status));
+  HOLDFAST_RETURN_IF_ERROR(AskNodes(&status));
+  const auto answers = [&status](NodeId id) {
+    return std::ranges::any_of(status.nodes(), [id](const admin::ClusterNode& one) {
+      return one.node_id() == id.value() && one.state() != admin::SILENT;
+    });
+  };
   const auto row_of = [&rows](NodeId wanted) {
     return std::find_if(rows.begin(), rows.end(),
                         [wanted](const NodeRow& row) { return row.node == wanted; });
@@ -175,7 +174,7 @@ absl::Status ClusterVerbs::MayRemoveNow(NodeId node, uint64_t* version) const {
     }
     if (std::find(voters.begin(), voters.end(), node) == voters.end()) continue;
     votes = true;
-    const auto works = [&](NodeId other) { return IsAlive(other) && !failing.contains(other); };
+    const auto works = [&](NodeId other) { return answers(other) && !failing.contains(other); };
     HOLDFAST_RETURN_IF_ERROR(MayRemove(node, voters, works));
   }
   if (votes && std::ranges::all_of(status.nodes(), [node](const admin::ClusterNode& other) {

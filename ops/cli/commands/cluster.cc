@@ -389,6 +389,24 @@ bool MaintainNode(Session& session, const std::string& node,
   return true;
 }
 
+// True unless the cluster needs the node for its quorum, and the operator then answers no.
+bool ConfirmDrain(Session& session, const std::string& node) {
+  admin::ClusterStatusResponse cluster;
+  if (!session.Call(&admin::Admin::Stub::ClusterStatus, admin::ClusterStatusRequest(), &cluster))
+    return false;
+  uint64_t id = cluster.node_id();
+  if (!FindNodeId(session, node, &id)) return false;
+  admin::NodeMaintainRequest request;
+  request.set_node_id(id);
+  request.set_action(admin::NodeMaintainRequest::DRAIN);
+  request.set_dry_run(true);
+  admin::NodeMaintainResponse forecast;
+  // The drain itself reports any error.
+  (void)session.Ask(&admin::Maintenance::Stub::NodeMaintain, request, &forecast);
+  return forecast.warning().empty() || Confirm(session, format("Drain node {}", id),
+                                               format("Warning: {}.", Shown(forecast.warning())));
+}
+
 void AddDrain(CLI::App& node, Session& session) {
   CLI::App* const drain = node.add_subcommand(
       "drain", "Hand over a node's groups, stop accepting mail, and wait until it is idle");
@@ -399,13 +417,16 @@ void AddDrain(CLI::App& node, Session& session) {
   drain->add_flag_callback(
       "--force", [request] { request->set_force(true); },
       "also if no other node would accept mail");
+  AddYesFlag(drain);
   drain->footer(
-      "Set --timeout higher than the deadline.\n"
+      "Set --timeout higher than the deadline. Clients that are still connected then get 421.\n"
+      "On a terminal, the command asks if the other nodes have no quorum without this one.\n"
       "Exit code 0: the node can be stopped without duplicate deliveries. 1: it is not idle yet.\n"
       "Examples:\n"
       "  holdfast node drain --timeout 60 && systemctl restart holdfastd\n"
       "  holdfast node drain --node relay2");
-  session.OnOneNode(drain, [&session, request](const std::string& other) {
+  session.OnOneNode(drain, [&session, drain, request](const std::string& other) {
+    if (ShouldAsk(session, *drain) && !request->force() && !ConfirmDrain(session, other)) return;
     admin::NodeDrainResponse response;
     const bool answered =
         other.empty()

@@ -23,6 +23,12 @@ using Stub = admin::Admin::Stub;
 
 constexpr useconds_t kRestartPollMicroseconds = 200'000;
 
+admin::ClusterStatusRequest QuestionToAllNodes() {
+  admin::ClusterStatusRequest request;
+  request.set_ask_nodes(true);
+  return request;
+}
+
 // Reverts the drain when the node was not restarted.
 void Undrain(Session& session) {
   admin::NodeUndrainResponse response;
@@ -88,7 +94,7 @@ bool OthersStayHealthy(Session& session) {
   // The leadership transfers take a few heartbeats to show.
   const CallDeadline until = SecondsFromNow(5);
   admin::ClusterStatusResponse cluster;
-  while (session.Call(&Stub::ClusterStatus, admin::ClusterStatusRequest(), &cluster)) {
+  while (session.Call(&Stub::ClusterStatus, QuestionToAllNodes(), &cluster)) {
     const std::string problem = ClusterProblem(cluster, cluster.node_id());
     if (problem.empty()) return true;
     if (SecondsFromNow(0) >= until) {
@@ -156,7 +162,7 @@ bool CanBindAfterRestart(Session& session) {
 
 bool RestartThisNode(Session& session, const RestartRequest& request) {
   admin::ClusterStatusResponse cluster;
-  if (!session.Call(&Stub::ClusterStatus, admin::ClusterStatusRequest(), &cluster)) return false;
+  if (!session.Call(&Stub::ClusterStatus, QuestionToAllNodes(), &cluster)) return false;
   if (const std::string missing = ClusterProblem(cluster, cluster.node_id()); !missing.empty()) {
     session.Fail(format("not restarted, because the cluster is degraded: {}", missing));
     return false;

@@ -6,7 +6,6 @@ With `--release 0.5.0`, the programs of that release also form clusters.
 import concurrent.futures
 import contextlib
 import os
-import pty
 import shutil
 import smtplib
 import subprocess
@@ -22,6 +21,7 @@ import rebuilds
 import released
 import sink as sink_module
 import statements
+import tools
 from cases import expect, expect_equal, wait_until
 from rebuilds import SECONDS
 
@@ -156,26 +156,11 @@ def two_formations_refuse_each_other(first_programs=(TODAY,) * 3):
         expect(not any("event=rebuild_began" in node.log_text() for node in world.nodes), "a rebuild began")
 
 
-def on_terminal(node, typed, *command):
-    """(exit code, all output)."""
-    ours, theirs = pty.openpty()
-    os.write(ours, typed.encode())
-    code = subprocess.call([harness.find_binary(node.client), "--socket", node.socket, *command], stdin=theirs,
-                           stdout=theirs, stderr=theirs, timeout=SECONDS)
-    os.close(theirs)
-    output = b""
-    with contextlib.suppress(OSError):
-        while piece := os.read(ours, 4096):
-            output += piece
-    os.close(ours)
-    return code, output.decode()
-
-
 def expect_deletion_is_questioned(owner, other):
     kept = owner.data / "kept-before-rebuild-1"
     words = "(messages that are not imported: 12, damaged messages: 1)"
     for node, option in ((owner, ()), (other, ("--node", "1"))):
-        code, output = on_terminal(node, "n\n", "node", "delete-store", kept.name, "--reason", "test", *option)
+        code, output = tools.on_terminal(node, "n\n", "node", "delete-store", kept.name, "--reason", "test", *option)
         expect(code != 0 and words in output and "[y/N]" in output and kept.exists(), f"{code}: {output}")
         copy = shutil.copytree(kept, owner.directory / "copy").rename(owner.data / "kept-before-rebuild-9")
         script = node.cli("node", "delete-store", copy.name, "--reason", "test", *option)
@@ -188,8 +173,8 @@ def delete_slowly(node, faults):
         (node.data / f"kept-before-rebuild-1/unconfirmed/padding-{number}").touch()
     faults.slow_syncs(0.04)
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        deletion = pool.submit(on_terminal, node, "y\n", "node", "delete-store", "kept-before-rebuild-1", "--reason",
-                               "test")
+        deletion = pool.submit(tools.on_terminal, node, "y\n", "node", "delete-store", "kept-before-rebuild-1",
+                               "--reason", "test")
         while not concurrent.futures.wait([deletion], timeout=0.5).done:
             for concern in statements.of_kind(node, "old_store"):
                 expect("export has failed" not in concern["text"], concern["text"])
@@ -265,7 +250,7 @@ def a_clone_and_a_fourth_old_store_need_a_command():
         expect("node delete-store" in concern["command"], f"{concern}")
         statements.paste(second, concern)
         expect_equal(len(list(second.data.glob("kept-*"))), 2, "kept stores")
-        expect_equal(on_terminal(second, "", "node", "delete-store", "kept-before-rebuild-1", "--reason", "test"),
+        expect_equal(tools.on_terminal(second, "", "node", "delete-store", "kept-before-rebuild-1", "--reason", "test"),
                      (0, "the old store is deleted\r\n"), "a store without unconfirmed mail")
 
 

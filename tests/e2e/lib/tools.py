@@ -1,6 +1,8 @@
 """Runs external programs and checks their exit codes."""
 
+import contextlib
 import os
+import pty
 import subprocess
 
 import cases
@@ -33,3 +35,18 @@ def must(*command, **more):
     run = subprocess.run(command, capture_output=True, text=True, check=False, **more)
     cases.expect(run.returncode == 0, f"{' '.join(map(str, command))}: {run.stdout}{run.stderr}")
     return run.stdout
+
+
+def on_terminal(node, typed, *command):
+    """Runs `holdfast COMMAND` at the node, on a terminal. Returns the exit code and all output."""
+    ours, theirs = pty.openpty()
+    os.write(ours, typed.encode())
+    code = subprocess.call([harness.find_binary(node.client), "--socket", node.socket, *command], stdin=theirs,
+                           stdout=theirs, stderr=theirs, timeout=cases.HANG_SECONDS)
+    os.close(theirs)
+    output = b""
+    with contextlib.suppress(OSError):
+        while piece := os.read(ours, 4096):
+            output += piece
+    os.close(ours)
+    return code, output.decode()

@@ -3,20 +3,6 @@ import assert from "node:assert/strict";
 
 const nodesOf = async (cluster, node) => (await cluster.json("cluster", "status", { node })).nodes;
 
-/**
- * Waits until every node sees these nodes drained, and the others up. It hears of a change with the
- * next status heartbeat, and a dialog asks for its verdict only once.
- */
-async function allSeeDrained(cluster, ids) {
-  const expected = cluster.nodes.map((_, at) => (ids.includes(at + 1) ? "DRAINING" : "UP"));
-  for (const node of cluster.nodes) {
-    await cluster.until(
-      async () => (await nodesOf(cluster, node)).every(({ state }, at) => state === expected[at]),
-      `${node.url} sees the nodes as ${expected.join(", ")}`,
-    );
-  }
-}
-
 const allServe = (cluster) =>
   cluster.until(
     async () => (await nodesOf(cluster)).every((one) => one.state === "UP" && one.groups_led === 4),
@@ -50,7 +36,6 @@ export const stories = {
 export const dialogs = {
   async "drain another node, which forbids a restart until it is undrained"({ user, cluster }) {
     const state = async () => (await nodesOf(cluster))[0].state;
-    await allSeeDrained(cluster, []);
     try {
       await user.open("cluster?node=1");
       await user.click("Drain");
@@ -63,7 +48,6 @@ export const dialogs = {
       assert.match(await cluster.cli("audit", "list"), /web:olivia.*node drain.*new disk/);
 
       await cluster.cli("node", "drain", "--node", "2");
-      await allSeeDrained(cluster, [1, 2]);
       await user.open("cluster?node=3");
       await user.click("Restart");
       await user.sees("Node 1 (relay1.fernway.example) is drained.", user.scope);
@@ -88,7 +72,6 @@ export const dialogs = {
   async "restart the node that serves the console"({ user, cluster }) {
     const [, , node] = cluster.nodes;
     const { started } = (await nodesOf(cluster))[2];
-    await allSeeDrained(cluster, []);
     await user.open("cluster?node=3");
     await user.click("Restart");
     await user.sees("It serves this console");

@@ -31,11 +31,18 @@ function useForecast(nodeId: bigint, action: Verb) {
   });
 }
 
-function Tolerance({ of: { failuresBefore, failuresDuring } }: { of: NodeMaintainResponse }) {
+function Tolerance({ of }: { of: NodeMaintainResponse }) {
+  const { failuresBefore, failuresDuring, warning } = of;
   if (failuresDuring < 0)
     return (
       <Notice tone="trouble" title="Mail stops.">
         The other nodes cannot both accept and deliver it.
+      </Notice>
+    );
+  if (warning)
+    return (
+      <Notice tone="trouble" title="Do not stop this node.">
+        Mail flows while it is drained, but {warning}.
       </Notice>
     );
   const title =
