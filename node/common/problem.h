@@ -40,6 +40,8 @@ struct Problem {
     kAddressFamilyFails,
     kResolverDenies,
     kPolicyServerDown,
+    kMilterDown,
+    kDirectoryLoginsFail,
     kStoreDamage,
     kStoreFileLost,
     kOldStore,
@@ -122,6 +124,7 @@ struct Problem {
   Remedy remedy = {};
   // A literal that joins text and command. Empty: the text needs no command after it.
   std::string_view joint = "; see ";
+  bool defers_mail = false;  // See admin::NodeProblem.
 
   // One sentence, as `status` prints it.
   std::string Warning() const;

@@ -568,7 +568,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.instance }} cannot reach a milter: it defers mail, or accepts it unfiltered.
+            {{ $labels.instance }} cannot use a milter: it defers mail, or accepts it unfiltered.
           runbook_url: file:///usr/share/doc/holdfast/docs/guides/spam-filtering.md
 
       - alert: HoldfastPolicyServerDown
@@ -578,7 +578,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            {{ $labels.instance }} cannot reach a policy server: it defers mail, or accepts it unchecked.
+            {{ $labels.instance }} cannot use a policy server: it defers mail, or accepts it unchecked.
           runbook_url: file:///usr/share/doc/holdfast/docs/guides/policy-servers.md#when-a-server-is-down
 
       - alert: HoldfastWebhookFailing

@@ -346,10 +346,10 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
                   {"list": "zen"})]),
     "one node cannot reach a milter": (World().put("holdfast_milters_down", 1, 2), [
         Alert("HoldfastMilterDown", WARNING,
-              "mx2:7080 cannot reach a milter: it defers mail, or accepts it unfiltered.", node(2))]),
+              "mx2:7080 cannot use a milter: it defers mail, or accepts it unfiltered.", node(2))]),
     "one node cannot reach a policy server": (World().put("holdfast_policy_servers_down", 1, 2), [
         Alert("HoldfastPolicyServerDown", WARNING,
-              "mx2:7080 cannot reach a policy server: it defers mail, or accepts it unchecked.", node(2))]),
+              "mx2:7080 cannot use a policy server: it defers mail, or accepts it unchecked.", node(2))]),
     "one of two webhooks is failing": (
         World().put("holdfast_webhook_failing_seconds", 1000, 2, webhook="crm")
         .put("holdfast_webhook_failing_seconds", 60, 3, webhook="shop"), [

@@ -35,9 +35,19 @@ constexpr ProblemTraits kProblemKinds[] = {
      "Check the node's name servers: `resolver` in the node file, or else /etc/resolv.conf. Mail "
      "for denied domains waits, and is retried automatically."},
     {Problem::kPolicyServerDown, "policy_server_down", ProblemTraits::kOwnNode, admin::ATTENTION,
-     ProblemTarget::NODE, "", "The node cannot connect to a policy server",
+     ProblemTarget::NODE, "",
+     "The node cannot connect to a policy server, or all its requests fail",
      "Start the server, and check that its address and its firewall admit this node. Until then "
      "its `when_down` applies (docs/guides/policy-servers.md#when-a-server-is-down)."},
+    {Problem::kMilterDown, "milter_down", ProblemTraits::kOwnNode, admin::ATTENTION,
+     ProblemTarget::NODE, "", "The node cannot connect to a milter, or it fails with every message",
+     "Start the milter, or read its log. Until then its `when_down` applies "
+     "(docs/guides/spam-filtering.md)."},
+    {Problem::kDirectoryLoginsFail, "directory_logins_fail", ProblemTraits::kOwnNode,
+     admin::ATTENTION, ProblemTarget::NODE, "",
+     "No server of an LDAP directory checks the passwords that the node sends",
+     "Start a server, and check that its firewall admits this node. Until then the directory's "
+     "users get 454."},
     {Problem::kStoreDamage, "store_damage", ProblemTraits::kOwnNode, admin::ATTENTION,
      ProblemTarget::NODE, "", "A scrub has found damage that is not repaired", ""},
     {Problem::kStoreFileLost, "store_file_lost", ProblemTraits::kOwnNode, admin::ATTENTION,
@@ -143,8 +153,7 @@ constexpr ProblemTraits kProblemKinds[] = {
      "(docs/runbooks/lost-majority.md#the-other-nodes-return)."},
     {Problem::kNoLeader, "no_leader", ProblemTraits::kNodes, admin::ATTENTION,
      ProblemTarget::CLUSTER, "cluster", "Queue groups have no leader",
-     "Check that the nodes can reach each other, and that one of them is neither drained nor "
-     "store-only."},
+     "Check that the nodes can reach each other."},
     {Problem::kNoQuorum, "no_quorum", ProblemTraits::kNodes, admin::TROUBLE, ProblemTarget::CLUSTER,
      "cluster", "Too few nodes vote; the text names them, and the runbook that applies", ""},
     {Problem::kNoMxListener, "no_mx_listener", ProblemTraits::kNodes, admin::TROUBLE,
@@ -275,6 +284,7 @@ admin::NodeProblem ProblemMessage(const Problem& problem) {
   admin::NodeProblem message;
   message.set_kind(std::string(TraitsOf(problem.kind).name));
   message.set_text(problem.text);
+  message.set_defers_mail(problem.defers_mail);
   if (!problem.remedy.verb.empty()) *message.mutable_remedy() = RemedyMessage(problem.remedy);
   return message;
 }
@@ -285,8 +295,11 @@ Problem ProblemOfNode(uint64_t node_id, const admin::NodeProblem& message) {
   for (const std::string& operand : message.remedy().operands()) remedy.operands.push_back(operand);
   for (const auto& option : message.remedy().options())
     remedy.options.push_back({option.name(), option.value()});
-  return {known == std::end(kProblemKinds) ? Problem::kOther : known->kind, std::to_string(node_id),
-          message.text(), remedy};
+  return {.kind = known == std::end(kProblemKinds) ? Problem::kOther : known->kind,
+          .target = std::to_string(node_id),
+          .text = message.text(),
+          .remedy = remedy,
+          .defers_mail = message.defers_mail()};
 }
 
 admin::Concern& AddConcern(const Problem& problem, admin::OverviewResponse* response) {

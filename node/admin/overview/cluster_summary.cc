@@ -206,6 +206,20 @@ MemberProblemList ListProblems(const admin::ClusterNode& node, absl::Duration si
   return list;
 }
 
+// A problem for which every node that takes mail defers it. Null if one node does not.
+const admin::NodeProblem* DeferralEverywhere(const Cluster& cluster) {
+  const admin::NodeProblem* found = nullptr;
+  for (const admin::ClusterNode& node : cluster.nodes()) {
+    const auto own = std::ranges::find(node.problems(), true, &admin::NodeProblem::defers_mail);
+    if (own != node.problems().end() && node.state() != admin::SILENT) {
+      found = &*own;
+    } else if (node.state() == admin::UP) {
+      return nullptr;
+    }
+  }
+  return found;
+}
+
 // Rebuilds and replacements need a quorum.
 void DropRebuildAdvice(const Problem& problem, admin::Concern* concern) {
   if (problem.kind != Problem::kRebuilding && problem.kind != Problem::kStoreUnusable) return;
@@ -260,6 +274,8 @@ Headline HeadlineOf(const Cluster& cluster, absl::Time now) {
   if (votes.take_mail == 0) {
     return {format("All mail is refused: {}.", votes.why_not), admin::TROUBLE, std::nullopt};
   }
+  if (const admin::NodeProblem* const problem = DeferralEverywhere(cluster))
+    return {format("Every node defers mail: {}.", problem->text()), admin::TROUBLE, std::nullopt};
   const FaultTolerance tolerance = FaultToleranceOf(cluster);
   admin::Mood mood = tolerance.is_critical() ? admin::TROUBLE : admin::ATTENTION;
   if (!tolerance.is_critical() && tolerance.has_all_votes &&
@@ -302,7 +318,11 @@ void SummarizeNodes(const Cluster& cluster, absl::Time now, admin::OverviewRespo
       if (!loss.empty()) DropRebuildAdvice(one, &concern);
       if (node.state() == admin::SILENT) SetTimestamp(heard, concern.mutable_since());
     }
-    for (const Problem& one : others) AddConcern(one, response);
+    for (const Problem& one : others) {
+      admin::Concern& concern = AddConcern(one, response);
+      if (one.defers_mail && DeferralEverywhere(cluster) != nullptr)
+        concern.set_mood(admin::TROUBLE);
+    }
   }
   InspectPairs(cluster, mood, response);
 }

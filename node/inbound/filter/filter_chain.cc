@@ -270,6 +270,10 @@ void FilterChain::Record(const Link& link, FilterResult result, std::string_view
   const std::string& name = link.milter->name;
   const std::string_view word = kFilterResultNames[static_cast<size_t>(result)];
   services_.results[static_cast<size_t>(result)]->Increment();
+  services_.failures.Note(
+      name,
+      result == FilterResult::kFailed ? absl::UnavailableError(ToAbsl(reason)) : absl::OkStatus(),
+      services_.clock.SinceBoot());
   decided_by_ = format("filter {}", name);
   // The refusal of one recipient says nothing about the message.
   if (result != FilterResult::kRejected && result != FilterResult::kDeferred) {

@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "node/common/metrics.h"
+#include "node/common/request_failures.h"
 #include "node/config/milter_settings.h"
 #include "node/inbound/filter/content_spool.h"
 #include "node/replication/control/policy.h"
@@ -40,11 +41,13 @@ inline constexpr std::array<std::string_view, 6> kFilterResultNames = {
 // What the chains of all sessions share. Thread-safe.
 struct FilterServices {
   const PolicyHolder& policy;
+  const Clock& clock;
   std::string hostname;
   // The host names of all nodes, in lower case.
   std::function<std::set<std::string>()> cluster_names;
   SpoolArea spools;
   std::array<Counter*, kFilterResultNames.size()> results = {};
+  RequestFailures failures = {};          // By the milter's name.
   std::atomic<bool> failure_seen{false};  // Since the milters were last probed.
 };
 

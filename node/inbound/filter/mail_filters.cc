@@ -35,14 +35,16 @@ MailFilters::MailFilters(const Parts& parts)
     : health_(parts.health),
       clock_(parts.clock),
       executor_(parts.executor),
-      services_{parts.policy, parts.settings.hostname, parts.cluster_names,
+      services_{parts.policy, parts.clock, parts.settings.hostname, parts.cluster_names,
                 SpoolArea(parts.settings.data_dir, parts.health.disk())},
-      down_(parts.registry.AddGauge("holdfast_milters_down",
-                                    "Milters of the policy that this node cannot reach.")),
+      down_(parts.registry.AddGauge(
+          "holdfast_milters_down",
+          "Milters that this node cannot reach, or that fail with every message.")),
       store_only_(parts.settings.store_only),
       policy_servers_(parts, services_.failure_seen),
       policy_servers_down_(parts.registry.AddGauge(
-          "holdfast_policy_servers_down", "Policy servers that this node cannot connect to.")) {
+          "holdfast_policy_servers_down",
+          "Policy servers that this node cannot reach, or whose requests all fail.")) {
   for (size_t i = 0; i < kFilterResultNames.size(); ++i) {
     services_.results[i] = &parts.registry.AddCounter(
         "holdfast_milter_results_total",
@@ -126,26 +128,34 @@ boost::asio::awaitable<void> MailFilters::Probe(std::shared_ptr<Watch> watch) {
 }
 
 void MailFilters::Publish() {
-  int64_t milters = 0;
-  int64_t servers = 0;
-  std::string why;
-  Problem problem{Problem::kPolicyServerDown, "", "", {"doctor"}};
-  for (const std::shared_ptr<Watch>& watch : watches_) {
-    if (watch->failure.empty()) continue;
-    const FilterEntry& filter = watch->filter;
-    const std::string text = format("{} {} is down: {}", watch->milter ? "milter" : "policy server",
-                                    filter.name, watch->failure);
-    ++(watch->milter ? milters : servers);
-    if (!watch->milter && problem.text.empty()) problem.text = text;
-    if (why.empty() && filter.when_down == MilterFailureAction::kTempfail &&
-        (watch->milter || filter.IsLocal())) {
-      why = text;
+  std::string why_not_ready;
+  for (const bool of_milters : {true, false}) {
+    const std::map<std::string, std::string> failing =
+        (of_milters ? services_.failures : policy_servers_.failures()).Failing(clock_.SinceBoot());
+    Problem problem{
+        of_milters ? Problem::kMilterDown : Problem::kPolicyServerDown, "", "", {"doctor"}};
+    int64_t down = 0;
+    for (const std::shared_ptr<Watch>& watch : watches_) {
+      const FilterEntry& filter = watch->filter;
+      const bool is_unreachable = !watch->failure.empty();
+      if (watch->milter.has_value() != of_milters ||
+          (!is_unreachable && !failing.contains(filter.name)))
+        continue;
+      ++down;
+      const std::string text =
+          format("{} {} {}: {}", of_milters ? "milter" : "policy server", filter.name,
+                 is_unreachable ? "is down" : "fails every request",
+                 is_unreachable ? watch->failure : failing.at(filter.name));
+      const bool defers = filter.when_down == MilterFailureAction::kTempfail;
+      if (problem.text.empty() || (defers && !problem.defers_mail)) problem.text = text;
+      problem.defers_mail |= defers;
+      if (why_not_ready.empty() && defers && is_unreachable && (of_milters || filter.IsLocal()))
+        why_not_ready = text;
     }
+    (of_milters ? down_ : policy_servers_down_).Set(down);
+    health_.Report(std::move(problem));
   }
-  down_.Set(milters);
-  policy_servers_down_.Set(servers);
-  health_.SetFilterDown(std::move(why));
-  health_.Report(std::move(problem));
+  health_.SetFilterDown(std::move(why_not_ready));
 }
 
 }  // namespace holdfast::node

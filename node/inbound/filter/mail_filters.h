@@ -6,8 +6,11 @@
 // causes a probe, so that a sender cannot make the node unready. While a milter with `when_down:
 // TEMPFAIL` is down, the node reports that it is not ready. Sessions always try the milter.
 //
-// A policy server is down when a probe cannot connect, which is Problem::kPolicyServerDown. Only
-// one on this machine makes the node unready: a shared one would take all nodes out of service.
+// A policy server is down when a probe cannot connect. Only one on this machine makes the node
+// unready: a shared one would take all nodes out of service.
+//
+// Either is a Problem while it is down, and also while all its real requests fail. The latter
+// leaves the node ready, because a node without clients would never see the repair.
 //
 // Threads:  thread-safe. Probes run on `executor`.
 // Lifetime: outlives every session, and is destroyed after the executor has stopped. What Parts

@@ -179,6 +179,9 @@ class PolicyServers::Session final : public smtp::SessionCheck {
   void Record(const PolicyServerEntry& server, Result result, const smtp::CheckQuestion& question,
               std::string_view reason) {
     source_.results_[result]->Increment();
+    source_.failures_.Note(
+        server.name, result == kFailed ? absl::UnavailableError(ToAbsl(reason)) : absl::OkStatus(),
+        source_.clock_.SinceBoot());
     if (reason.empty()) return;
     const std::string client =
         smtp::Endpoint{question.client.address, question.client.port}.ToString();
@@ -214,6 +217,7 @@ smtp::PolicyClientOptions PolicyClientOptionsOf(const FilterEntry& server, absl:
 
 PolicyServers::PolicyServers(const NodeEnv& env, std::atomic<bool>& failure_seen)
     : policy_(env.policy),
+      clock_(env.clock),
       failure_seen_(failure_seen),
       instance_prefix_(format("{:x}.{:x}", env.self.value(), absl::ToUnixMicros(env.clock.Now()))) {
   for (size_t i = 0; i < kResults; ++i) {

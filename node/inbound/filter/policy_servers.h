@@ -20,6 +20,7 @@
 #include <string>
 
 #include "node/common/metrics.h"
+#include "node/common/request_failures.h"
 #include "node/config/milter_settings.h"
 #include "node/replication/env/node_env.h"
 #include "smtp/policy/policy_client.h"
@@ -40,11 +41,16 @@ class PolicyServers final : public smtp::SessionCheckSource {
                                            const boost::asio::any_io_executor& executor) override;
   bool NeedsClientName() const override { return true; }
 
+  // By the server's name.
+  RequestFailures& failures() { return failures_; }
+
  private:
   class Session;
   enum Result : size_t { kAccepted, kRejected, kDeferred, kFailed, kResults };
 
   const PolicyHolder& policy_;
+  const Clock& clock_;
+  RequestFailures failures_;
   std::atomic<bool>& failure_seen_;
   // With a number, it tells a transaction from those of all nodes and their earlier processes.
   const std::string instance_prefix_;

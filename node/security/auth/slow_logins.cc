@@ -70,7 +70,19 @@ SlowLogins::Verdict SlowLogins::Run(const Check& check) {
   return verdict;
 }
 
-absl::Status SlowLogins::Bind(const Check& check) const {
+Problem SlowLogins::FindProblem() {
+  Problem problem{Problem::kDirectoryLoginsFail, "", "", {"doctor"}};
+  for (const auto& [name, error] : binds_.Failing(clock_.SinceBoot())) {
+    const std::shared_ptr<const PolicySnapshot> policy = directories_.policy->Current();
+    if (std::ranges::count(policy->settings().directories, name, &DirectorySettings::name) == 0)
+      continue;
+    problem.text = format("all logins at directory {} fail: {}", name, error);
+    problem.defers_mail = true;
+  }
+  return problem;
+}
+
+absl::Status SlowLogins::Bind(const Check& check) {
   if (directories_.policy == nullptr || !directories_.policy->known())
     return absl::UnavailableError("this node does not know the policy yet");
   const std::shared_ptr<const PolicySnapshot> policy = directories_.policy->Current();
@@ -78,7 +90,9 @@ absl::Status SlowLogins::Bind(const Check& check) const {
       LoginDirectoryOf(check.user, policy->settings());
   if (!directory.ok()) return absl::PermissionDeniedError(directory.status().message());
   absl::Status bound = directories_.bind(**directory, check.user.directory_dn(), check.password);
-  if (bound.ok() || absl::IsUnauthenticated(bound)) return bound;
+  const bool has_answered = bound.ok() || absl::IsUnauthenticated(bound);
+  binds_.Note(check.user.directory(), has_answered ? absl::OkStatus() : bound, clock_.SinceBoot());
+  if (has_answered) return bound;
   return MakeStatus(absl::StatusCode::kUnavailable, "directory {}: {}", check.user.directory(),
                     Message(bound));
 }

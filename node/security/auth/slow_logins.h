@@ -26,6 +26,8 @@
 #include "base/clock.h"
 #include "base/context.h"
 #include "base/mutex.h"
+#include "node/common/problem.h"
+#include "node/common/request_failures.h"
 #include "node/replication/control/policy.h"
 #include "node/replication/records/record_store.h"
 #include "node/security/auth/auth_throttle.h"
@@ -83,6 +85,8 @@ class SlowLogins {
   // How long the refusal of any password should take, so that the time does not show whether the
   // name exists. Zero if no user needs a slow check.
   absl::Duration RefusalDelay(const std::shared_ptr<const RecordSnapshot>& records);
+  // For NodeHealth::Report(). It has no text unless all binds at a directory fail.
+  Problem FindProblem();
   // Until this is called, no hash is replaced. `store` may block.
   void ConvertWith(Store store);
   // Checks that have not begun fail from now on.
@@ -94,12 +98,13 @@ class SlowLogins {
   // False: too many tasks wait for that thread of the pool, or this has stopped.
   bool Post(const std::string& pool, size_t thread, Context::Task task);
   Verdict Run(const Check& check);
-  absl::Status Bind(const Check& check) const;
+  absl::Status Bind(const Check& check);
   void Convert(const Check& check, const record::PasswordKeys& converted);
 
   const Directories directories_;
   AuthThrottle& throttle_;
   const Clock& clock_;
+  RequestFailures binds_;  // By directory.
   std::atomic<bool> stopping_{false};
   Mutex mutex_;
   std::map<std::pair<std::string, size_t>, std::unique_ptr<ThreadContext>> threads_

@@ -24,6 +24,7 @@ import postfix
 import sasl
 import sink as sink_module
 import smtp_auth
+import statements
 import tools
 from cases import expect, expect_equal, wait_until
 from milter_kit import (DNS, FORGED, NAMED, SECONDS, PyMilter, connect, message, milter_line, queue_id_of, submit,
@@ -323,6 +324,19 @@ def when_down(world):
         world.delivered(identity)
 
 
+def a_server_that_never_answers_is_a_critical_problem(world):
+    world.first.reset(user=b"")
+    with world.policy(server_line("first", world.first.address, 'timeout: "300ms"')):
+        def fails_and_is_named():
+            expect_equal(rcpt_reply(world.port), UNAVAILABLE, "the reply")
+            return [one for one in statements.of_kind(world.node, "policy_server_down") if "first" in one["text"]]
+        concern, = wait_until(fails_and_is_named, SECONDS, "the problem")
+        expect(concern["mood"] == "TROUBLE" and "first fails every request" in concern["text"], f"{concern}")
+        world.first.reset()
+        expect_equal(rcpt_reply(world.port)[:3], "250", "the reply after the repair")
+        statements.wait_gone(world.node, "policy_server_down")
+
+
 def a_slow_server_delays_no_other_session(world):
     """Not even `when_down: ACCEPT` accepts a recipient whose check the node itself has ended."""
     world.first.reset(slow=b"")
@@ -439,8 +453,8 @@ def main():
             counter.run(f"requests like Postfix: {name}", world.run, requests_like_postfix, name)
         for case in (replies_like_postfix, ok_permits_nothing, groups_and_allow_lists, fields_are_prepended_once,
                      input_adds_no_lines, one_connection_for_a_transaction, failures_never_accept, when_down,
-                     a_slow_server_delays_no_other_session, postfwd_rules, imported_from_postfix,
-                     export_apply_and_backup, three_nodes):
+                     a_server_that_never_answers_is_a_critical_problem, a_slow_server_delays_no_other_session,
+                     postfwd_rules, imported_from_postfix, export_apply_and_backup, three_nodes):
             counter.run(case.__name__.replace("_", " "), world.run, case)
     return counter.finish()
 
