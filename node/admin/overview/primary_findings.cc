@@ -59,7 +59,7 @@ void AddConcernOfPrimary(const PrimarySummary& one, absl::Time now,
   const std::string& reason = IsPausedByGuard(one) ? one.paused_reason : one.last_error;
   if (!one.outage && !reason.empty()) text += ": " + reason;
   admin::Concern& concern = AddConcern(
-      {Problem::kPrimaryDown, one.primary, text, IsPausedByGuard(one) ? one.resume : ListDown()},
+      {Problem::kPrimaryDown, one.primary, text, one.resume.verb.empty() ? ListDown() : one.resume},
       response);
   concern.set_mood(MoodOfPrimary(one, now));
   concern.set_advice(IsPausedByGuard(one)

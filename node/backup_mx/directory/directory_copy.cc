@@ -202,6 +202,23 @@ class DirectoryCopy {
     return absl::OkStatus();
   }
 
+  // A further server may have stopped replicating. If the copy is its own, it only moves forward.
+  bool MayBeOlderThanCopy() const {
+    admin::DirectoryRead last;
+    return read_.url() != directory_->servers.front().url && last.ParseFromString(last_.value) &&
+           !last.url().empty() && last.url() != read_.url();
+  }
+
+  void RefuseWhatItWouldUndo() {
+    const uint64_t undone = read_.recipients().removed() + read_.aliases().removed() +
+                            read_.users().removed() + read_.users().changed() + users_.resumed;
+    if (undone == 0) return;
+    Refuse(format("{} may be out of date: it would remove, change or resume {} of the copy's "
+                  "entries, and the servers before it do not answer",
+                  read_.url(), undone),
+           /*needs_force=*/true);
+  }
+
   absl::Status Compare() {
     if (directory_->users) {
       users_ = PlanDirectoryUsers(request_.name(), policy_->settings(), *parts_.records.Current(),
@@ -215,6 +232,7 @@ class DirectoryCopy {
       HOLDFAST_RETURN_IF_ERROR(CompareLists(false, &recipients_, read_.mutable_recipients()));
     if (directory_->aliases)
       HOLDFAST_RETURN_IF_ERROR(CompareLists(true, &aliases_, read_.mutable_aliases()));
+    if (!request_.force() && MayBeOlderThanCopy()) RefuseWhatItWouldUndo();
     for (std::string& note : content_.notes.Sentences()) read_.add_notes(std::move(note));
     return absl::OkStatus();
   }

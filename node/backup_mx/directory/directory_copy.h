@@ -1,10 +1,10 @@
 // node/backup_mx/directory/directory_copy.h
 // Reads a directory from this node, and brings its lists and users in the cluster up to date.
 //
-// Nothing changes unless all searches are complete and all lists and users are plausible. The lists
-// then switch in one step, and the users follow. The time of the read is recorded last, so a node
-// that dies in between leaves the directory due. A read is repeated if another one was stored since
-// it began.
+// Nothing changes unless all searches are complete and all lists and users are plausible. A server
+// other than the first and that of the last read may only add to the copy. The lists then switch in
+// one step, and the users follow. The time of the read is recorded last, so a node that dies in
+// between leaves the directory due. A read is repeated if another one was stored since it began.
 //
 // Threads: blocks, so use a thread of its own.
 // Errors:  a failure is part of the result, and is not recorded.

@@ -75,6 +75,7 @@ UserPlan PlanDirectoryUsers(const std::string& directory, const PolicySettings& 
     if (old && user.SerializeAsString() == old->SerializeAsString()) continue;
     plan.edits.push_back(UserEdit(name, row, user));
     if (!is_own || old->absent_from_directory()) plan.added.push_back(name);
+    if (old && old->absent_from_directory()) ++plan.resumed;
   }
   const uint64_t lost = plan.removed.size();
   plan.counts.set_entries(content->entries[DirectoryPart::kUsers]);

@@ -30,7 +30,8 @@ struct UserPlan {
   admin::DirectoryCounts counts;
   std::vector<std::string> added;
   std::vector<std::string> removed;
-  std::string doubt;  // Why the read looks incomplete; empty if it does not.
+  uint64_t resumed = 0;  // Of those in `added`.
+  std::string doubt;     // Why the read looks incomplete; empty if it does not.
 };
 
 // Adds to the notes of `content`.

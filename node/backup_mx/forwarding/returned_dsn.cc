@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "base/ascii.h"
 #include "base/text.h"
 #include "node/config/mail_rules.h"
 #include "node/outbound/bounce/reply_topic.h"

@@ -108,7 +108,8 @@ TEST_F(ReturnedDsnTest, ABounceInPlainTextIsRewritten) {
 }
 
 TEST_F(ReturnedDsnTest, AnUnreadableBounceIsAFailure) {
-  const smtp::Report report = Read("From: <Mailer-Daemon@secret.test>\r\n\r\n? anna@secret.test\r\n");
+  const smtp::Report report =
+      Read("From: <Mailer-Daemon@secret.test>\r\n\r\n? anna@secret.test\r\n");
   EXPECT_EQ(report.recipients.at(0).action, "failed");
 }
 

@@ -48,8 +48,8 @@ struct RedeliveryPlan {
 absl::StatusOr<RedeliveryPlan> PlanRedelivery(const admin::RedeliveryJob& job,
                                               const PolicySnapshot& policy, absl::Time now);
 
-// Sets `targets` and `lists`. Refuses an alias that is invalid, or has more than 20 targets. So does
-// NextRedelivery(), for an original recipient that has become such an alias.
+// Sets `targets` and `lists`. Refuses an alias that is invalid, or has more than 20 targets. So
+// does NextRedelivery(), for an original recipient that has become such an alias.
 absl::Status ExpandRedeliveryAlias(const PolicySnapshot& policy, const ListLookup& lookup,
                                    RedeliveryPlan* plan);
 

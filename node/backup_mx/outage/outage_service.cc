@@ -137,6 +137,7 @@ void OutageService::OnEvents(GroupId id, std::span<const queue::Event> events) {
       totals_.OnEnded(number, *ended);
       parts_.status.bounces().OnEnded(*ended);
       if (delivered) {
+        parts_.status.NoteSuccess(domain->primary, started);
         coordinator_.OnOutcome(*domain, {std::nullopt, domain->name, ended->address, started,
                                          message.accepted, "", true, message.sender});
       } else if (ended->end == queue::RecipientEnd::kBounced && ended->reply.code == 0) {

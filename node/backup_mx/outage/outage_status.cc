@@ -20,10 +20,16 @@ namespace {
 constexpr size_t kFailingPrimariesMin = 2;
 constexpr size_t kPrimaryWarningsMax = 5;
 
-Remedy ResumeOf(const PrimaryState& state, const HostedDomain& domain) {
-  if (!state.paused()) return PausedMail{.place = domain.name}.Resume();
-  return PausedMail{PausedKind::kNextHop, HostPortName(domain.route->host, domain.route->port)}
-      .Resume();
+// Empty until the record of the guard's pause exists, because only that can be resumed.
+Remedy ResumeOf(const PrimaryState& state, const HostedDomain& domain,
+                const PolicySnapshot& policy) {
+  const PausedMail mail =
+      state.paused()
+          ? PausedMail{PausedKind::kNextHop, HostPortName(domain.route->host, domain.route->port)}
+          : PausedMail{.place = domain.name};
+  const Pause* const record = policy.pauses() == nullptr ? nullptr : policy.pauses()->Find(mail);
+  const bool is_recorded = record != nullptr && record->Holds(state.PauseFor(domain.name)->since);
+  return is_recorded ? mail.Resume() : Remedy();
 }
 
 void SetOutageTimestamp(absl::Time time, google::protobuf::Timestamp* stamp) {
@@ -195,7 +201,7 @@ std::vector<PrimarySummary> OutageStatus::Primaries() const {
     }
     if (state->paused()) {
       summary.paused_reason = state->PauseFor("")->reason;
-      summary.resume = ResumeOf(*state, *primary.domains.front());
+      summary.resume = ResumeOf(*state, *primary.domains.front(), *policy_.Current());
     }
     for (const HostedDomain* domain : primary.domains) {
       ++summary.domains;
@@ -277,6 +283,17 @@ void OutageStatus::NoteDelivery(absl::Time started) {
   delivered_at_ = std::max(delivered_at_, started);
 }
 
+void OutageStatus::NoteSuccess(const std::string& primary, absl::Time started) {
+  MutexLock lock(mutex_);
+  succeeded_at_[primary] = started;
+}
+
+absl::Time OutageStatus::SucceededAt(const std::string& primary) const {
+  MutexLock lock(mutex_);
+  const auto found = succeeded_at_.find(primary);
+  return found == succeeded_at_.end() ? absl::InfinitePast() : found->second;
+}
+
 bool OutageStatus::SuspectsNetwork() const {
   const std::shared_ptr<const PrimaryIndex> index = Index();
   MutexLock lock(mutex_);
@@ -334,10 +351,14 @@ void OutageStatus::Describe(const HostedDomain& domain, absl::Time /*deadline*/,
   }
   const std::shared_ptr<const PrimaryState> state = StateOf(domain.primary);
   if (const GuardPause* const pause = state->PauseFor(domain.name)) {
-    const Remedy resume = ResumeOf(*state, domain);
-    AddHostedNote(
-        format("Delivery is paused since {}. Repair the primary.", OutageTimeText(pause->since)),
-        resume, " To resume at once, run: " + resume.Command(), out, notes);
+    const Remedy resume = ResumeOf(*state, domain, *policy_.Current());
+    const std::string text =
+        format("Delivery is paused since {}. Repair the primary.", OutageTimeText(pause->since));
+    if (resume.verb.empty()) {
+      notes->push_back(text);
+    } else {
+      AddHostedNote(text, resume, " To resume at once, run: " + resume.Command(), out, notes);
+    }
     out->set_problem(notes->back());
   } else if (const std::optional<PrimaryOutage> outage = OutageOf(domain.primary)) {
     out->set_problem(notes->emplace_back("T" + outage->TextWithReason().substr(1)));

@@ -64,7 +64,7 @@ struct PrimarySummary {
   std::optional<absl::Time> first_expiry;
   // Set if the guard has paused the whole primary.
   std::string paused_reason;
-  Remedy resume;
+  Remedy resume;  // Empty until that pause has its record.
   std::optional<PrimaryOutage> outage;
   bool was_reached = true;  // WasEverReached().
 };
@@ -158,6 +158,9 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
   // An attempt that began at `started` did not reach the primary.
   void NoteFailure(const std::string& primary, absl::Time started);
   absl::Time FailedAt(const std::string& primary) const;
+  // An attempt of any node that began at `started` has delivered mail to the primary.
+  void NoteSuccess(const std::string& primary, absl::Time started);
+  absl::Time SucceededAt(const std::string& primary) const;
   Counter& deferred_refusals() { return deferred_refusals_; }
   Counter& notices_queued() { return notices_queued_; }
 
@@ -179,6 +182,7 @@ class OutageStatus final : public DomainQuota, public HostedStateSource {
   std::unordered_map<std::string, std::shared_ptr<const PrimaryState>> states_
       ABSL_GUARDED_BY(mutex_);
   mutable std::unordered_map<std::string, absl::Time> failed_at_ ABSL_GUARDED_BY(mutex_);
+  std::unordered_map<std::string, absl::Time> succeeded_at_ ABSL_GUARDED_BY(mutex_);
   std::unordered_map<std::string, QueuedMail> waiting_ ABSL_GUARDED_BY(mutex_);
   std::set<std::string> probe_requests_ ABSL_GUARDED_BY(mutex_);
   IsVerified verified_ ABSL_GUARDED_BY(mutex_);

@@ -347,17 +347,39 @@ absl::Status Readiness::Store(RecordEdit edit, const readiness::Failures& failur
       parts_.clock.Now() + kStoreTimeout);
 }
 
+bool Readiness::HasNewerDelivery(const readiness::Failures& failures, absl::Time now) {
+  const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
+  std::string keys;
+  bool is_newer = false;
+  for (const readiness::Cause& cause : failures.causes()) {
+    if (cause.node_ids().empty()) continue;  // A delivery says nothing about DNS.
+    keys += cause.key();
+    for (const std::string& name : cause.domains()) {
+      const HostedDomain* const domain = FindExactly(*policy, name);
+      is_newer |= domain != nullptr && parts_.outages.SucceededAt(domain->primary) > last_round_at_;
+    }
+  }
+  if (std::exchange(rechecked_keys_, keys) != keys) recheck_after_ = kFirstRecheckAfter;
+  if (!is_newer || now < last_round_at_ + recheck_after_) return false;
+  // The finding may be true of one node, while others deliver.
+  recheck_after_ = std::min(2 * recheck_after_, kIntervalWhileFailing);
+  return true;
+}
+
 void Readiness::BeginRoundIfDue() {
   if (parts_.policy.Current()->hosted_domains()->empty()) return;
   const absl::Time now = parts_.clock.Now();
   // The clock may have been set back.
   next_round_at_ = std::min(next_round_at_, now + kIntervalWhileFailing);
-  if (now < next_round_at_) return;
+  last_round_at_ = std::min(last_round_at_, now);
+  const bool is_due = now >= next_round_at_;
+  if (!is_due && !HasNewerDelivery(Stored(), now)) return;
   const readiness::Failures last = Current();
   const bool has_all =
-      absl::AbsDuration(now - absl::FromUnixMicros(last.checked_us())) >= kInterval;
+      is_due && absl::AbsDuration(now - absl::FromUnixMicros(last.checked_us())) >= kInterval;
   const std::vector<std::string> names = has_all ? HostedNames() : NamedDomains(last);
-  next_round_at_ = now + kIntervalWhileFailing;
+  if (is_due) next_round_at_ = now + kIntervalWhileFailing;
+  last_round_at_ = now;
   if (names.empty()) return;
   round_ = Round{{names.begin(), names.end()}, has_all};
   round_->failures.set_checked_us(absl::ToUnixMicros(now));

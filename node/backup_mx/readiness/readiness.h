@@ -5,7 +5,8 @@
 //
 // From feature level 7 on, the failures are a replicated record, which every check updates. The
 // control group's leader checks all domains every kInterval, and the failing ones every
-// kIntervalWhileFailing. A new leader begins such a round anew.
+// kIntervalWhileFailing, or when mail has been delivered for one since the last round. A new leader
+// begins such a round anew.
 //
 // Threads:  thread-safe. Check() blocks for about a minute at most, and needs no quorum.
 // Lifetime: everything in Parts outlives Stop(). It outlives the transport's Stop().
@@ -45,6 +46,8 @@ class Readiness {
   static constexpr absl::Duration kBatchInterval = absl::Seconds(10);
   static constexpr absl::Duration kInterval = absl::Hours(24);
   static constexpr absl::Duration kIntervalWhileFailing = absl::Hours(1);
+  // Between rounds that deliveries cause. It doubles while the failures stay the same.
+  static constexpr absl::Duration kFirstRecheckAfter = absl::Seconds(5);
 
   struct Parts : NodeEnv {
     const NodeSettings& settings;
@@ -99,6 +102,8 @@ class Readiness {
                 const std::string& actor);
   absl::Status Store(RecordEdit edit, const readiness::Failures& failures,
                      const std::string& actor);
+  // Whether a delivery calls for a round now.
+  bool HasNewerDelivery(const readiness::Failures& failures, absl::Time now);
   void BeginRoundIfDue();
   void ContinueRound(const DutyPass& pass);
 
@@ -107,6 +112,9 @@ class Readiness {
   // Of `rounds_`.
   std::optional<Round> round_;
   absl::Time next_round_at_;
+  absl::Time last_round_at_ = absl::InfinitePast();
+  std::string rechecked_keys_;
+  absl::Duration recheck_after_ = kFirstRecheckAfter;
   ThreadContext rounds_;
   // These answer the questions of any node's rounds and operators, and never wait for other nodes.
   ThreadContext periodic_answers_;

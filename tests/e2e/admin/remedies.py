@@ -43,7 +43,8 @@ OTHER_KINDS = {
         "peer_certificate next_start_fails no_mx_listener dns_fails mx_hosts_unreachable",
     "the repair is at the name server; outbound/denying_resolver.py causes it": "resolver_denies",
     "the command only shows why one message waits; outbound/withheld_refusals.py runs it": "mail_refused",
-    "the repair is at that server; interop/policy_servers.py causes it": "policy_server_down",
+    "the repair is at that server; interop/policy_servers.py, interop/milters.py and backup_mx/directory.py cause it":
+        "policy_server_down milter_down directory_logins_fail",
     "backup_mx/directory.py runs it": "directory_stale",
     "only_copy.py runs them": "old_store",
     "the repair is to stop another program; lost_files.py causes it": "store_file_lost",
@@ -180,15 +181,12 @@ def primary_down(world):
     world.host.answers["RCPT"] = "550 5.1.1 User unknown"
     world.send(*people(5), *people(5, "near.test"))
     wait_until(lambda: "resume" in wait_for(world.node, "primary_down")["command"], SECONDS, "a pause", 0.3)
-    # The pause's record follows the primary's state by a second.
-    wait_until(lambda: 'verb="destination pause"' in world.node.log_text(), SECONDS, "the pause's record", 0.3)
     world.repair_and_follow("primary_down")
 
 
 def node_drained(world):
     nodes = world.stack.enter_context(cluster_module.Cluster(3, harness.NodeOptions()))
     nodes.start()
-    nodes.settle()
     nodes.nodes[1].cli("node", "drain")
     statements.paste(nodes.nodes[1], wait_for(nodes.nodes[0], "node_drained"))
     statements.wait_gone(nodes.nodes[0], "node_drained")

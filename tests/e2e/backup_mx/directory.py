@@ -14,6 +14,7 @@ import directory_world
 import guide
 import netns
 import slapd
+import statements
 import tools
 from cases import expect, expect_equal, wait_until
 from directory_world import DOMAIN, FIRST, PAGE, SECOND, SECONDS, Wire, World
@@ -228,9 +229,32 @@ def a_silent_directory_gives_454_and_delays_nobody_else(site):
         expect_equal(waiting.result(), 454, "the login")
     site.wires[0].release()
     expect_equal({world.login_code("anna", PASSWORD) for _ in range(12)}, {454}, "further logins")
+    text = statements.wait_for(world.node, "directory_logins_fail")["text"]
+    expect("directory office" in text and "ldap2.shop.example" in text, text)
     site.wires[1].bytes_max = None
     expect_equal(world.login_code("anna", PASSWORD), 235, "the login at the second server")
+    statements.wait_gone(world.node, "directory_logins_fail")
     site.wires[0].bytes_max = None
+
+
+def an_outdated_second_server_takes_nothing_away(site):
+    """One slapd plays both servers, and goes back in time while the first is unreachable."""
+    world = site.world
+    site.server.change(person("hanna", "hanna@shop.example"))
+    site.modify("ben", "add: pwdAccountLockedTime\npwdAccountLockedTime: 000001010000Z")
+    site.cli("directory sync")
+    site.wires[0].bytes_max = 0
+    site.remove(["hanna"])
+    site.failed_sync("ldap2.shop.example", "may be out of date")
+    expect_equal(world.code("hanna"), 250, "the newer mailbox")
+    site.server.change(person("hanna", "hanna@shop.example"))
+    site.modify("ben", "delete: pwdAccountLockedTime")
+    site.failed_sync("may be out of date")
+    expect(world.login_code("ben", PASSWORD) != 235, "the dismissed user logs in")
+    site.remove(["hanna"])
+    site.wires[0].bytes_max = None
+    site.cli("directory sync")
+    expect_equal(world.code("hanna"), 550, "the mailbox that the first server no longer has")
 
 
 def a_stale_copy_defers_unknown_recipients(site):
@@ -356,7 +380,8 @@ def main():
                   a_wrong_password_is_tried_once, a_misspelt_domain_is_reported,
                   passwords_travel_only_over_verified_tls,
                   users_log_in_with_their_directory_password, a_disabled_or_removed_account_stops_sending,
-                  a_silent_directory_gives_454_and_delays_nobody_else, a_stale_copy_defers_unknown_recipients,
+                  a_silent_directory_gives_454_and_delays_nobody_else, an_outdated_second_server_takes_nothing_away,
+                  a_stale_copy_defers_unknown_recipients,
                   export_apply_and_backups_know_the_directory, the_lists_are_editable_only_without_the_directory)
         run_story(counter, lambda stack: Site(stack, folder / "three", tls, nodes=3),
                   another_node_reads_what_one_cannot_reach, a_node_is_killed_in_a_read_while_directory_and_primary_stop)

@@ -95,8 +95,9 @@ def wait_arrived(world, identities):
 
 def resume_as_advised(world, domain=DOMAIN):
     """Runs the command that `hosted show` gives, once the pause is recorded."""
-    command = re.search(r"run: holdfast (.*)", "\n".join(shown(world.node, domain)["notes"])).group(1).split()
-    cases.wait_until(lambda: world.node.cli(*command, check=False).returncode == 0, SECONDS, f"{command} succeeds", 0.2)
+    advice = cases.wait_until(lambda: re.search(r"run: holdfast (.*)", "\n".join(shown(world.node, domain)["notes"])),
+                              SECONDS, "the advice to resume", 0.2)
+    world.node.cli(*advice.group(1).split())
 
 
 def control_leader(world):
@@ -258,7 +259,6 @@ def gentle_return():
     with World(nodes=3, profile=profile.format("1h"), postfix_primary=False, retry_waits=HOURLY,
                steady_leaders=False) as world:
         wait_hosted(world, DOMAIN)
-        world.cluster.wait_home()  # Transfers of groups during the return would change the order.
         world.mailboxes.close()
         old = queue_mail(world, 6, [f"late@{DOMAIN}"], "old")
         new = queue_mail(world, 240, [f"late@{DOMAIN}"], "new")

@@ -114,7 +114,9 @@ class Site:
         wait_until(lambda: not self.problems(), SECONDS, self.problems, poll=0.5)
         self.primary.start()
         wait_until(self.mailboxes.records, SECONDS, "the delivery", poll=0.5)
-        self.node.cli("domain", "check", DOMAINS[0])
+        # The problem is hidden only while the outage lasts. Afterwards the delivery must end it.
+        wait_until(lambda: {one["primary_state"] for one in self.node.cli_json("hosted", "list")["domains"]}
+                   <= {"returning", "up"} and not self.problems(), SECONDS, self.problems, poll=0.5)
 
     def without_a_quorum_the_check_fails(self):
         for node in self.cluster.nodes[1:]:
