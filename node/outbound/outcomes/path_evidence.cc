@@ -67,7 +67,9 @@ std::string SubjectOfRefusal(const PathView& view, const AttemptTask& task,
   const std::string& mailbox = task.recipients[position].recipient.mailbox;
   if (one.answer.meaning.cause == smtp::ReplyCause::kGreylisting && task.attempts_before == 0)
     return "";
-  if (view.kind == HopKind::kMx) return task.mailer.sender.empty() ? "" : view.path.hop;
+  if (view.kind == HopKind::kMx && task.mailer.sender.empty()) return "";
+  // An outdated address of one host can make the recipients of all its domains unknown.
+  if (view.kind == HopKind::kMx) return IsConclusive(one) ? task.destination : view.path.hop;
   const RouteSettings& route = task.policy->RouteFor(task.destination, task.mailer.sender);
   // A working provider may refuse the null sender.
   if (task.mailer.sender.empty() && route.sender.empty()) return "";

@@ -60,12 +60,14 @@ def expect_one_problem(node: harness.Node, words: str, place: str) -> None:
                          f"one problem with `{words}`, about {place}")
 
 
-def start_mx_hosts(stack: contextlib.ExitStack, route: str = "") -> tuple[harness.NodeOptions, scripted_smtp.Host]:
-    """One server plays all MX hosts. That of DOMAINS[N] has its own name, and the address 198.18.N.25."""
+def start_mx_hosts(stack: contextlib.ExitStack, route: str = "",
+                   shared: bool = False) -> tuple[harness.NodeOptions, scripted_smtp.Host]:
+    """One server plays all MX hosts. That of DOMAINS[N] has its own name, and the address 198.18.N.25, unless they
+    have one `shared` host."""
     hosts = stack.enter_context(scripted_smtp.Host("0.0.0.0"))
     zone = {}
     for number, domain in enumerate([*DOMAINS, "corp.example"]):
-        zone[domain] = Answer(((MX, f"10 mx.{domain}"),))
+        zone[domain] = Answer(((MX, f"10 mx.{DOMAINS[0] if shared and domain in DOMAINS else domain}"),))
         zone[f"mx.{domain}"] = Answer(((A, f"198.18.{number}.25"),))
     dns = stack.enter_context(dns_responder.Responder(zone))
     return harness.NodeOptions(
@@ -83,13 +85,12 @@ class Nodes(cluster.Cluster):
         return harness.Node(options)
 
 
-def start_cluster(stack: contextlib.ExitStack) -> tuple[list[harness.Node], scripted_smtp.Host]:
-    options, hosts = start_mx_hosts(stack)
+def start_cluster(stack: contextlib.ExitStack, shared: bool = False) -> tuple[list[harness.Node], scripted_smtp.Host]:
+    options, hosts = start_mx_hosts(stack, shared=shared)
     # The load of the test machine must not move a node's groups.
     three = stack.enter_context(Nodes(
         dataclasses.replace(options, overload=options.overload.replace("12s", "10s"))))
     three.start()
-    three.wait_home()
     return three.nodes, hosts
 
 

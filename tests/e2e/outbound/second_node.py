@@ -1,12 +1,12 @@
 """A quiet cluster asks a second node about a refusal, instead of waiting for other mail.
 
-Each case has its own three nodes, with the default settings. `ops/dev sim --floor refusals` covers hours of such mail.
+Each case has its own three nodes, with the default settings. `ops/dev sim --floor refusals` covers hours of such mail,
+and checks how long it waits.
 """
 
 import contextlib
 import smtplib
 import sys
-import time
 
 import cases
 import harness
@@ -33,21 +33,17 @@ def refuse(hosts: scripted_smtp.Host, verb: str, reply: str, sources: tuple[str,
     return refused
 
 
-def expect_bounce(node: harness.Node, hosts: scripted_smtp.Host, recipient: str, seconds: int) -> float:
-    began = time.monotonic()
+def expect_bounce(node: harness.Node, hosts: scripted_smtp.Host, recipient: str) -> None:
     send(node, [recipient])
-    cases.expect_within(
+    cases.wait_until(
         lambda: any(b"Action: failed" in one.content and recipient.encode() in one.content for one in hosts.taken),
-        seconds, f"the bounce of {recipient}", 0.1)
-    took = time.monotonic() - began
-    print(f"{recipient} bounced after {took:.1f} s")
-    return took
+        refusal_world.SECONDS, f"the bounce of {recipient}", 0.1)
 
 
 def spam_bounces_after_two_nodes(stack: contextlib.ExitStack) -> None:
     nodes, hosts = start_cluster(stack)
     refused = refuse(hosts, "DOT", SPAM)
-    expect_bounce(nodes[0], hosts, "spam@far0.example", 30)
+    expect_bounce(nodes[0], hosts, "spam@far0.example")
     expect(len(refused) == len(set(refused)) == 2, f"the content came from {refused}")
     # The list of waiting mail is refreshed periodically.
     cases.wait_until(lambda: not refusal_world.problems_with(nodes[0], "rejected as spam"), refusal_world.SECONDS,
@@ -64,8 +60,7 @@ def mail_bounces_without_a_second_node(stack: contextlib.ExitStack) -> None:
         asked.add(source)
         return None if source == SOURCES[0] else scripted_smtp.RESET
     hosts.answers["GREETING"] = greet
-    seconds = expect_bounce(nodes[0], hosts, "spam@far0.example", 90)
-    expect(seconds >= 60, f"the mail bounced after {seconds:.0f} s")
+    expect_bounce(nodes[0], hosts, "spam@far0.example")
     expect_equal(sorted(asked), list(SOURCES), "the nodes that connected")
     expect_equal(refused, [SOURCES[0]], "transmissions of the content")
 
@@ -85,14 +80,10 @@ def mail_in_a_stream_takes_a_second_node(stack: contextlib.ExitStack) -> None:
 def mail_leaves_an_intercepted_node(stack: contextlib.ExitStack) -> None:
     nodes, hosts = start_cluster(stack)
     refused = refuse(hosts, "DOT", DISABLED, SOURCES[1:2])
-    began = time.monotonic()
     sent = [one for node in nodes for one in send(node, mailboxes(25, DOMAINS[:2]))]
     refusal_world.wait_without_bounces(
         nodes, lambda: sum(one in sent for one in hosts.delivered()) >= len(sent), "delivery")
-    seconds = time.monotonic() - began
-    print(f"the mail of the intercepted node arrived after {seconds:.1f} s")
     expect(refused, "nothing was refused")
-    expect(seconds < 120, f"the mail took {seconds:.0f} s")
     wait_delivered(nodes, hosts, sent)
     refusal_world.expect_one_problem(nodes[0], "Outbound mail is disabled", SOURCES[1])
 
@@ -105,18 +96,31 @@ def a_known_mailbox_needs_two_nodes(stack: contextlib.ExitStack) -> None:
     refusal_world.wait_without_bounces(nodes, lambda: hosts.delivered().count("anna@far0.example") == 2, "delivery")
     expect_equal(refused, [SOURCES[1]], "refusals of the mailbox that exists")
     refused = refuse(hosts, "RCPT", UNKNOWN)
-    expect_bounce(nodes[1], hosts, "typo@far0.example", 10)
+    expect_bounce(nodes[1], hosts, "typo@far0.example")
     expect_equal(refused, [SOURCES[1]], "refusals of a mailbox that no node knows")
-    expect_bounce(nodes[1], hosts, "gone@far0.example", 30)
+    expect_bounce(nodes[1], hosts, "gone@far0.example")
     expect(len(refused) == 3 and refused[1] != refused[2], f"refusals after the deletion of a mailbox: {refused[1:]}")
 
 
+def a_node_for_which_all_recipients_are_unknown_is_named(stack: contextlib.ExitStack) -> None:
+    """Forty domains share one host, which answers only that node so."""
+    nodes, hosts = start_cluster(stack, shared=True)
+    refuse(hosts, "RCPT", UNKNOWN, SOURCES[1:2])
+    sent = send(nodes[1], mailboxes(45, DOMAINS))
+    harness.wait_empty(nodes)
+    lost = set(sent) - set(hosts.delivered())
+    expect(len(lost) <= 20, f"{len(lost)} of {len(sent)} messages have bounced")
+    cases.wait_until(lambda: any(SOURCES[1] in one for one in refusal_world.problems_with(nodes[0], "User unknown")),
+                     refusal_world.SECONDS, lambda: nodes[0].cli("overview", check=False).stdout, 0.5)
+
+
 CASES = {
-    "spam bounces within 30 seconds": (spam_bounces_after_two_nodes,),
-    "without a second node it bounces after a minute": (mail_bounces_without_a_second_node,),
+    "spam bounces after two nodes": (spam_bounces_after_two_nodes,),
+    "without a second node it bounces": (mail_bounces_without_a_second_node,),
     "mail in a stream takes a second node": (mail_in_a_stream_takes_a_second_node,),
     "mail for two domains leaves an intercepted node": (mail_leaves_an_intercepted_node,),
     "a known mailbox needs two nodes": (a_known_mailbox_needs_two_nodes,),
+    "a node for which all recipients are unknown is named": (a_node_for_which_all_recipients_are_unknown_is_named,),
 }
 
 if __name__ == "__main__":
