@@ -20,7 +20,7 @@ void DiskWatch::Look() {
   health_.SetDiskBehind(store_.BodiesWait());
   const uint64_t room = budget.Room();
   if (!tending_.exchange(true)) {
-    space_.Post([this, is_short = room < kShortBytes] { Tend(is_short); });
+    space_.Post([this, is_short = budget.RoomBeforeFlush() < kShortBytes] { Tend(is_short); });
   }
   const bool low = room < kUndeclaredBytes;
   if (low == low_) return;

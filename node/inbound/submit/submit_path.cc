@@ -1,6 +1,7 @@
 #include "node/inbound/submit/submit_path.h"
 
 #include <algorithm>
+#include <boost/asio/this_coro.hpp>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -18,6 +19,8 @@
 #include "proto/command.pb.h"
 #include "queue/schedule/retry_policy.h"
 #include "queue/state/rows.h"
+#include "smtp/stream/no_throw.h"
+#include "smtp/stream/timer.h"
 
 namespace holdfast::node {
 namespace {
@@ -26,6 +29,7 @@ namespace {
 constexpr uint64_t kFirstReservationBytes = 64 * 1024;
 // An Enqueue with a smaller body bypasses the replication window.
 constexpr uint64_t kWindowedBodyBytesMin = 32 * 1024;
+constexpr absl::Duration kFlushTimeout = absl::Seconds(20);
 
 ReplicationWindowOptions WindowOptionsOf(const SubmitPath::Parts& parts) {
   ReplicationWindowOptions options{.stall_max = parts.commit_timeout};
@@ -86,6 +90,7 @@ class GroupSubmission final : public smtp::Submission {
  private:
   absl::Status Reserve(uint64_t bytes);
   absl::Status ReserveDisk(uint64_t bytes);
+  boost::asio::awaitable<absl::Status> AwaitFlush();
   // Completes a command, and fails if this node may not propose it.
   absl::Status Prepare(command::Command& command) const;
   // `until`: as Groups::Propose().
@@ -181,6 +186,20 @@ absl::Status GroupSubmission::ReserveDisk(uint64_t bytes) {
   return absl::OkStatus();
 }
 
+boost::asio::awaitable<absl::Status> GroupSubmission::AwaitFlush() {
+  const SubmitPath::Parts& parts = path_.parts_;
+  const absl::Duration until = parts.clock.SinceBoot() + kFlushTimeout;
+  const boost::asio::any_io_executor executor = co_await boost::asio::this_coro::executor;
+  smtp::Timer pause(executor);
+  while (parts.health.disk().AwaitsFlush()) {
+    if (parts.clock.SinceBoot() >= until) co_return NoRoom();
+    pause.expires_after(std::chrono::milliseconds(50));
+    auto [cancelled] = co_await pause.async_wait(smtp::NoThrow());
+    if (cancelled) co_return NoRoom();
+  }
+  co_return absl::OkStatus();
+}
+
 absl::Status GroupSubmission::Prepare(command::Command& command) const {
   command.set_policy_version(path_.parts_.policy.Current()->version());
   // Refused at MAIL already, unless the cause is newer.
@@ -214,6 +233,10 @@ boost::asio::awaitable<absl::Status> GroupSubmission::Write(
   if (!reserved.ok()) co_return reserved;
   written_bytes_ += chunk->size();
   if (absl::Status room = ReserveDisk(written_bytes_); !room.ok()) co_return room;
+  if (parts.health.disk().AwaitsFlush()) {
+    absl::Status flushed = co_await AwaitFlush();
+    if (!flushed.ok()) co_return flushed;
+  }
   if (held_ == nullptr) {
     const size_t end = chunk->find("\r\n\r\n");
     if (end != std::string::npos) header_bytes_ = end + 4;

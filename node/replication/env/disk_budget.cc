@@ -16,18 +16,31 @@ void DiskBudget::EndLook(uint64_t free_bytes, uint64_t unflushed_bytes) {
   settled_ -= std::exchange(settled_before_, 0);
 }
 
-uint64_t DiskBudget::RoomLocked() const {
+uint64_t DiskBudget::Capacity(uint64_t unflushed_max) const {
   if (free_bytes_ == ~uint64_t{0}) return free_bytes_;
-  const uint64_t kept = reserve_bytes_ + unflushed_bytes_;
-  if (free_bytes_ <= kept) return 0;
-  const uint64_t room = (free_bytes_ - kept) / kDiskBytesPerByte;
-  const uint64_t taken = promised_ + settled_;
-  return room > taken ? room - taken : 0;
+  const uint64_t kept =
+      reserve_bytes_ + settled_ + std::min(unflushed_bytes_ + settled_, unflushed_max);
+  return (free_bytes_ - std::min(free_bytes_, kept)) / kDiskBytesPerByte;
+}
+
+uint64_t DiskBudget::RoomLocked(uint64_t unflushed_max) const {
+  const uint64_t capacity = Capacity(unflushed_max);
+  return capacity - std::min(capacity, promised_);
 }
 
 uint64_t DiskBudget::Room() const {
   MutexLock lock(mutex_);
   return RoomLocked();
+}
+
+uint64_t DiskBudget::RoomBeforeFlush() const {
+  MutexLock lock(mutex_);
+  return RoomLocked(~uint64_t{0});
+}
+
+bool DiskBudget::AwaitsFlush() const {
+  MutexLock lock(mutex_);
+  return unflushed_bytes_ + settled_ > kFlushBytesMin && Capacity(~uint64_t{0}) < promised_;
 }
 
 uint64_t DiskBudget::RoomAbove(uint64_t floor_bytes) const {

@@ -8,6 +8,9 @@
 // the store has borrowed of it, to give more back, counts as free, or the end of a full disk would
 // be taken back again and again.
 //
+// The second byte returns with the flush. So a reservation only needs the room that there will be
+// afterwards, and its holder writes nothing while AwaitsFlush().
+//
 // Threads:  thread-safe. Pure: whoever looks at the disk passes in what it saw.
 // Lifetime: outlives its reservations.
 #pragma once
@@ -22,6 +25,8 @@ namespace holdfast::node {
 
 // WAL and flush.
 inline constexpr uint64_t kDiskBytesPerByte = 2;
+// The store does not flush less than this (raft::SpaceView::step_bytes).
+inline constexpr uint64_t kFlushBytesMin = uint64_t{16} << 20;
 
 class DiskBudget {
  public:
@@ -61,6 +66,10 @@ class DiskBudget {
   std::optional<Reservation> TryReserve(uint64_t bytes);
   // Message bytes that could be reserved now.
   uint64_t Room() const;
+  // The part of Room() that could be written without a flush.
+  uint64_t RoomBeforeFlush() const;
+  // Whether what is reserved does not fit before the next flush.
+  bool AwaitsFlush() const;
   // Bytes of bodies from any source that fit above `floor_bytes`, by the last look.
   uint64_t RoomAbove(uint64_t floor_bytes) const;
 
@@ -71,7 +80,10 @@ class DiskBudget {
  private:
   void Settle(uint64_t bytes);
   void Release(uint64_t bytes);
-  uint64_t RoomLocked() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // For all reservations together, if at most `unflushed_max` bytes are still to be flushed.
+  uint64_t Capacity(uint64_t unflushed_max) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  uint64_t RoomLocked(uint64_t unflushed_max = kFlushBytesMin) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const uint64_t reserve_bytes_;
   mutable Mutex mutex_;

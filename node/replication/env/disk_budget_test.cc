@@ -41,6 +41,22 @@ TEST(DiskBudgetTest, InputBetweenTwoLooksCannotPassTheReserve) {
   EXPECT_LT(budget.Room(), 64u);
 }
 
+TEST(DiskBudgetTest, ABurstWaitsForTheFlushAndIsNotRefused) {
+  constexpr uint64_t kMiB = 1 << 20;
+  DiskBudget budget(100 * kMiB);
+  uint64_t free_bytes = 1100 * kMiB;
+  uint64_t unflushed = 0;
+  Look(budget, free_bytes);
+  while (auto one = budget.TryReserve(kMiB)) {
+    if (budget.AwaitsFlush()) Look(budget, free_bytes, unflushed = 0);
+    ASSERT_FALSE(budget.AwaitsFlush());
+    free_bytes -= kMiB;
+    unflushed += kMiB;
+    ASSERT_GE(free_bytes - unflushed, 100 * kMiB) << "a flush would use the reserve";
+  }
+  EXPECT_LE(free_bytes, 102 * kMiB + kFlushBytesMin);
+}
+
 TEST(DiskBudgetTest, WhatIsUnderWayCountsUntilItEndsAndIsSeen) {
   DiskBudget budget(0);
   Look(budget, 2000);

@@ -21,7 +21,7 @@ from disks import DESTINATION, DISK_BYTES, MESSAGE_BYTES, RESERVE_BYTES, QuickSi
 CONNECTIONS = 8
 AGAIN_SECONDS = 60.0  # The promise.
 DELIVERY_SECONDS = 120.0
-FIRST_MESSAGES = (DISK_BYTES - RESERVE_BYTES) * 2 // 3 // MESSAGE_BYTES
+FIRST_MESSAGES = (DISK_BYTES - RESERVE_BYTES) * 4 // 5 // MESSAGE_BYTES
 AGAIN_PART = 0.75  # Of what the disk took the first time.
 
 numbers = itertools.count()
@@ -58,18 +58,9 @@ def takes_mail(node: harness.Node) -> bool:
 
 
 def fill(node: harness.Node, least: int) -> int:
-    """Sends until the node refuses mail after at least `least` messages. Returns how many it took.
-
-    A message counts twice until it is flushed, so the first 452 shows only how far the flush is behind the clients.
-    They retry, as SMTP clients do.
-    """
-    taken = 0
-
-    def takes_more() -> int:
-        return send_until_refused(node) if takes_mail(node) else 0
-
-    while taken < least:
-        taken += cases.expect_within(takes_more, AGAIN_SECONDS, f"room for {least} messages; the node took {taken}")
+    """Expects at least `least` messages before the first refusal, however late the flush is. Returns how many."""
+    taken = send_until_refused(node)
+    cases.expect(taken >= least, f"452 after {taken} messages, of at least {least}")
     return taken
 
 
