@@ -68,8 +68,10 @@ class ControlFreshness::Shared : public std::enable_shared_from_this<Shared> {
       if (!poll && waiting_.empty()) return;
     }
     if (poll) Add(nullptr);
-    // After a restart nothing may have been applied yet.
-    OnApplied(parts_.groups.Applied(kControlGroup));
+    // After a restart nothing may have been applied yet. The index of a snapshot is in the status
+    // before its policy is in effect.
+    const std::optional<raft::GroupStatus> status = parts_.groups.Status(kControlGroup);
+    OnApplied(status && !status->receiving_snapshot ? status->applied : raft::LogIndex{});
     AskIfNeeded();
   }
 
