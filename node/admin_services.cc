@@ -11,6 +11,7 @@
 #include "node/admin/core/peer_findings.h"
 #include "node/admin/maintenance/cluster_scrub.h"
 #include "node/admin/maintenance/maintenance_service.h"
+#include "node/admin/maintenance/member_duty.h"
 #include "node/admin/maintenance/member_service.h"
 #include "node/admin/maintenance/revocation_service.h"
 #include "node/admin/overview/public_view.h"
@@ -390,6 +391,11 @@ void AdminServices::AddServices() {
   services_.push_back(MakeMaintenanceService(maintenance));
   services_.push_back(MakeMemberService(maintenance, node_.domains->checks()));
   AddBackups(maintenance);
+  maintenance_ = std::make_unique<const MaintenanceParts>(maintenance);
+}
+
+absl::Status AdminServices::ReportChangedNodeFile(const std::function<bool()>& give_up) const {
+  return node::ReportChangedNodeFile(*maintenance_, give_up);
 }
 
 CallAuthorizer AdminServices::MakeAuthorizer() const {

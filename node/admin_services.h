@@ -19,6 +19,7 @@
 #include "node/admin/core/queue_handlers.h"
 #include "node/admin/core/web_call.h"
 #include "node/admin/doctor/doctor.h"
+#include "node/admin/maintenance/maintenance_service.h"
 #include "node/admin/maintenance/nightly_backup.h"
 #include "node/admin/maintenance/scrubber.h"
 #include "node/admin/overview/overview_cache.h"
@@ -31,8 +32,6 @@
 #include "node/node_components.h"
 
 namespace holdfast::node {
-
-struct MaintenanceParts;
 
 class AdminServices {
  public:
@@ -48,6 +47,8 @@ class AdminServices {
   void Start(BulkServices& bulk);
   // Opens the admin socket, which must be free.
   absl::Status ServeGrpc();
+  // See member_duty.h. Call after Start().
+  absl::Status ReportChangedNodeFile(const std::function<bool()>& give_up) const;
 
   // The dashboard's address, or "off". From any thread, after Bind().
   const std::string& HttpAddress() const { return http_address_; }
@@ -92,6 +93,7 @@ class AdminServices {
   std::unique_ptr<NightlyBackup> nightly_backup_;
   std::unique_ptr<DashboardAuth> dashboard_auth_;
   WebAuthenticator authenticate_web_;  // Set by AddServices().
+  std::unique_ptr<const MaintenanceParts> maintenance_;
   RpcBridge bridge_{settings_.admin, clock_};
   std::vector<HttpListener> listeners_;
   std::string http_address_ = "off";

@@ -353,7 +353,8 @@ absl::Status Node::Impl::MakeServices() {
   node_.cluster = std::make_unique<ClusterVerbs>(ClusterVerbs::Parts{
       env, node_.relay->cluster(), node_.room, *node_.store, node_.relay->queues(),
       settings_.timing.drain_deadline, [this](bool paused) { node_.listener->SetPaused(paused); },
-      [this] { return node_.listener->sessions(); }, admin_port(), PortsOf(settings_),
+      [this] { node_.listener->EndSessions(); }, [this] { return node_.listener->sessions(); },
+      admin_port(), PortsOf(settings_),
       [this](uint64_t id) { return StoredHostnameOf(*state_.records.Current(), id); }});
   node_.shutdown.Add(StopPhase::kAnnounce, [this] { node_.cluster->SetStopping(); });
   bulk_.Start();
@@ -451,6 +452,7 @@ void Node::Impl::AddDuties() {
     if (!node_.room.alone()) state_.health.Report({Problem::kReplicationStalled, "", late});
     state_.health.Report({Problem::kSlowLink, "", slow});
     state_.health.Report({Problem::kDuplicateNode, "", node_.room.DuplicateWarning()});
+    state_.health.Report(node_.logins.slow().FindProblem());
   };
   const auto files = [this,
                       backoff_end = clock_.SinceBoot() + crash_file_->Backoff()](const DutyPass&) {
@@ -584,6 +586,7 @@ absl::Status Node::Impl::Start(const std::function<bool()>& give_up) {
   admin_.Start(bulk_);
   node_.early->LeaveSocket();
   HOLDFAST_RETURN_IF_ERROR(OfGrpcServer(admin_.ServeGrpc()));
+  HOLDFAST_RETURN_IF_ERROR(admin_.ReportChangedNodeFile(give_up));
   state_.health.SetStarting("");
   if (!settings_.store_only) HOLDFAST_RETURN_IF_ERROR(WaitForMail(give_up));
   (void)Listen();  // It may have begun before.

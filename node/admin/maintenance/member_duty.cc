@@ -1,7 +1,9 @@
 #include "node/admin/maintenance/member_duty.h"
 
+#include <chrono>
 #include <cstdio>
 #include <memory>
+#include <thread>
 #include <utility>
 
 #include "base/log.h"
@@ -22,10 +24,29 @@ namespace {
 
 constexpr absl::Duration kReportTimeout = absl::Seconds(2);
 constexpr absl::Duration kReportRetry = absl::Seconds(5);
+constexpr absl::Duration kFirstReportTimeout = absl::Seconds(10);
 constexpr absl::Duration kTrialRetry = absl::Seconds(20);
 
 std::string OwnNodeFile(const MaintenanceParts& parts) {
   return parts.config_file.empty() ? "" : ReadConfigFile(parts.config_file).text;
+}
+
+absl::Status CommitUpkeep(const MaintenanceParts& parts, const RecordEdit& edit) {
+  return parts.record_store.Change({edit}, {"holdfastd", std::string(kUpkeepVerb), "", ""},
+                                   parts.clock.Now() + kReportTimeout);
+}
+
+std::string OwnReportName(const MaintenanceParts& parts) {
+  return format("{}{}", kReportPrefix, parts.self.value());
+}
+
+absl::Status PublishReport(const MaintenanceParts& parts, const admin::MemberReport& report) {
+  RecordEdit edit = parts.record_store.EditOf(kMemberKind, OwnReportName(parts));
+  edit.open = report.SerializeAsString();
+  const std::shared_ptr<const RecordSnapshot> records = parts.record_store.Current();
+  const RecordRow* const row = records->Find(edit.kind, edit.name);
+  if (row != nullptr && RecordStore::OpenPart(*row) == edit.open) return absl::OkStatus();
+  return CommitUpkeep(parts, edit);
 }
 
 class MemberDuty {
@@ -46,7 +67,7 @@ class MemberDuty {
       UpdateCopy();
     ReportClosedPorts(wanted);
     Answer(MemberRecord<admin::MemberSetRequest>(*records, kCheckRecord));
-    if (!Publish(*records).ok()) pass.RunAgainIn(kReportRetry);
+    if (!PublishReport(parts_, report_).ok()) pass.RunAgainIn(kReportRetry);
   }
 
  private:
@@ -67,7 +88,7 @@ class MemberDuty {
         WithFirstServices(parts_, StoredSettingsOf(*parts_.record_store.Current(), self));
     if (!first) return absl::OkStatus();
     edit.open = first->SerializeAsString();
-    HOLDFAST_RETURN_IF_ERROR(Commit(edit));
+    HOLDFAST_RETURN_IF_ERROR(CommitUpkeep(parts_, edit));
     // In this order, so that every start has them.
     const std::string& data_dir = parts_.settings.data_dir;
     HOLDFAST_RETURN_IF_ERROR(SaveMemberSettings(data_dir, *first));
@@ -150,20 +171,6 @@ class MemberDuty {
     next_trial_ = parts_.clock.SinceBoot() + kTrialRetry;
   }
 
-  absl::Status Publish(const RecordSnapshot& records) {
-    RecordEdit edit =
-        parts_.record_store.EditOf(kMemberKind, format("{}{}", kReportPrefix, parts_.self.value()));
-    edit.open = report_.SerializeAsString();
-    const RecordRow* const row = records.Find(edit.kind, edit.name);
-    if (row != nullptr && RecordStore::OpenPart(*row) == edit.open) return absl::OkStatus();
-    return Commit(edit);
-  }
-
-  absl::Status Commit(const RecordEdit& edit) {
-    return parts_.record_store.Change({edit}, {"holdfastd", std::string(kUpkeepVerb), "", ""},
-                                      parts_.clock.Now() + kReportTimeout);
-  }
-
   const MaintenanceParts& parts_;
   const TrialRestart restart_;
   admin::MemberReport report_;
@@ -180,6 +187,22 @@ void AddMemberDuty(const MaintenanceParts& parts, TrialRestart restart) {
                     .interval = absl::Seconds(1),
                     .pass = std::bind_front(&MemberDuty::Pass, std::make_shared<MemberDuty>(
                                                                    parts, std::move(restart)))});
+}
+
+absl::Status ReportChangedNodeFile(const MaintenanceParts& parts,
+                                   const std::function<bool()>& give_up) {
+  const absl::Duration until = parts.clock.SinceBoot() + kFirstReportTimeout;
+  while (parts.clock.SinceBoot() < until && !parts.health.removed()) {
+    if (give_up()) return absl::CancelledError("stopped while it waited for the cluster");
+    auto report =
+        MemberRecord<admin::MemberReport>(*parts.record_store.Current(), OwnReportName(parts));
+    if (report.node_id() == 0) break;
+    const std::string reported = report.file();
+    DescribeMember(parts, &report);
+    if (report.file() == reported || PublishReport(parts, report).ok()) break;
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));  // The control group may elect.
+  }
+  return absl::OkStatus();
 }
 
 std::optional<admin::MemberSettings> WithFirstServices(const MaintenanceParts& parts,

@@ -20,6 +20,12 @@ using TrialRestart = std::function<absl::Status(const admin::MemberSettings&)>;
 
 void AddMemberDuty(const MaintenanceParts& parts, TrialRestart restart);
 
+// If the node file differs from the node's stored report, stores a new one, and waits up to ten
+// seconds for that. A replacement inherits the report, so call this before the node is ready.
+// Fails only with kCancelled, if `give_up` has returned true.
+absl::Status ReportChangedNodeFile(const MaintenanceParts& parts,
+                                   const std::function<bool()>& give_up);
+
 // `stored` with the services that `setup` has left for this start, if the cluster lacks them.
 std::optional<admin::MemberSettings> WithFirstServices(const MaintenanceParts& parts,
                                                        admin::MemberSettings stored);

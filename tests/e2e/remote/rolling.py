@@ -152,9 +152,6 @@ def a_dead_node_is_replaced(fleet):
         node.spawn()
     fleet.wait_healthy()
     dead = fleet.nodes.pop(2)
-    # A replacement inherits the services that the dead node has last reported.
-    cases.wait_until(lambda: all(str(dead.directory) in fleet.operate("--address", host(number), "export", code=None)
-                                 for number in fleet.nodes), 30, "node 2 reports its certificate", poll=0.3)
     dead.kill()
     cases.wait_until(lambda: all(group["leader_node_id"] not in "02" for group in fleet.status()["groups"]), 30,
                      "new leaders")
