@@ -112,8 +112,7 @@ def holdfast_cc_binary(name, srcs, **kwargs):
 def holdfast_cc_test(name, srcs, deps = [], size = "small", tier = "ci", tags = [], **kwargs):
     """A GoogleTest binary of the files that it names. It has GoogleTest's main unless a source defines one.
 
-    CI runs it under AddressSanitizer, or with the tag `noasan` in the default build. The tier `quick` compiles it for
-    both, which takes too long for most directories.
+    CI runs it in the default build, and the tier `all` under AddressSanitizer, unless it has the tag `noasan`.
     """
     tags = tags + tier_tags(name, tier)
     _cc_target(native.cc_test, name, srcs, size = size, tags = tags, deps = deps + [_GTEST_MAIN], **kwargs)
@@ -154,9 +153,9 @@ def holdfast_cc_fuzzer(name, corpus, untrusted = False, deps = [], **kwargs):
         size = "small",
         args = [native.package_name() + "/corpus/" + name],
         data = corpus,
-        # See of_administration in ops/lib/runner/test_tiers.py.
+        # See sanitized_in_ci in ops/lib/runner/test_tiers.py.
         tags = tier_tags(name, "ci") +
-               (["administration"] if any([dep.startswith(("//node/admin/", "//ops/cli/")) for dep in deps]) else []),
+               ([] if any([dep.startswith(("//node", "//ops/cli", "//queue", "//raft")) for dep in deps]) else ["parser"]),
         deps = deps + ["//ops/bazel:corpus_main"],
         **kwargs
     )

@@ -23,8 +23,8 @@ import time
 
 from tidy import ROOT, is_test
 
-# Debian 12's default version predates C++23.
-PROGRAM = shutil.which("clang-tidy-19") or "clang-tidy"
+# Earlier versions also run the checks on system headers, which takes much longer.
+PROGRAM = shutil.which("clang-tidy-22") or "clang-tidy"
 NOTES = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "holdfast-lint"
 NOTE_DAYS_MAX = 30
 INCLUDE = re.compile(r'^(?:#include|import) "([^"]+)"', re.M)
@@ -134,7 +134,7 @@ def check(root: pathlib.Path, sources: list[str], young: set[str]) -> set[str]:
 
 def state_of(root: pathlib.Path, source: str, young: set[str]) -> str:
     """A hash of all that its findings depend on, but for the headers of Debian's packages."""
-    digest = hashlib.sha256()
+    digest = hashlib.sha256(os.path.basename(PROGRAM).encode())
     for setting in (".clang-tidy", "compile_flags.txt"):
         digest.update((root / setting).read_bytes())
     for path in (source, *sorted(includes_of(root, source))):

@@ -22,6 +22,7 @@ import harness
 import released
 import sample
 import upgrades
+from cases import Tier
 from wire_sample import PARTS, record
 
 # Each recording must have them.
@@ -83,6 +84,8 @@ READ_PAST = {
     "holdfast.peer_call.Answer: field 340": "the answer, to those who asked",
     "holdfast.peer_call.Request: field 350": "a read of a directory: it is sent only from feature level 7 on",
     "holdfast.peer_call.Answer: field 350": "the answer, to those who asked",
+    "holdfast.peer_call.Request: field 360": "a fresh heartbeat: an older node refuses it, and its last one counts",
+    "holdfast.peer_call.Answer: field 360": "the answer, to those who asked",
     "holdfast.peer_call.Fitness: field 40": "an outdated policy: an older node follows `recovering`",
     "holdfast.peer_call.Fitness: field 41": "a recovered member: an older node hears of its removal from that member",
     "holdfast.peer_call.Beat: field 270": "leaders behind a broken link: an older node uses only those that it reaches",
@@ -139,7 +142,8 @@ def main():
     for name, release in cases.of_this_shard(list(released.RELEASES.items())):
         path = sample.FOLDER / f"{name}-wire.tar.xz"
         counter.run(f"what {name} says is understood, and gives its rows", a_release_is_understood, path, release.level)
-        counter.run(f"today's nodes say nothing that {name} does not know", nothing_new_is_said, path, release.level)
+        counter.run(f"today's nodes say nothing that {name} does not know", nothing_new_is_said, path, release.level,
+                    tier=Tier.CI if name == released.EARLIER[-1] else Tier.ALL)
     return counter.finish()
 
 

@@ -276,7 +276,7 @@ def make_parser() -> argparse.ArgumentParser:
     modes.add_argument("--checks", dest="mode", action="store_const", const="checks",
                        help="flake8, mypy, Biome and the documentation site")
     modes.add_argument("--extended", dest="mode", action="store_const", const="extended",
-                       help="the tier ci, most unit tests with sanitizers, and clang-tidy")
+                       help="the tier ci, base and smtp with sanitizers, and clang-tidy")
     modes.add_argument("--all", dest="mode", action="store_const", const="all",
                        help="all that CI runs, the tier all, and TSan")
     modes.add_argument("--years-ahead", type=int, choices=range(1, 51), metavar="N",

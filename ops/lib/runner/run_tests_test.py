@@ -69,8 +69,9 @@ def every_target_runs_at_most_once_in_each_build():
 
 def ci_runs_every_unit_test_and_all_sanitizes_it():
     for label, tags, in_ci in (("//smtp/dns:dns_test", (), "asan"), ("//base:base_test", ("tsan",), "asan"),
-                               ("//ops/cli/core:core_test", (), "opt"), ("//node/admin/core:core_test", (), "opt"),
-                               ("//tests/fuzz:a_corpus_test", ("administration",), "opt")):
+                               ("//ops/cli/core:core_test", (), "opt"), ("//node/config:config_test", (), "opt"),
+                               ("//tests/fuzz:a_corpus_test", (), "opt"),
+                               ("//tests/fuzz:a_corpus_test", ("parser",), "asan")):
         target = Target(label, Tier.CI, frozenset(tags), compiled=True)
         expect_equal([step.config for step in test_tiers.EXTENDED if step.takes(target)], [in_ci], label)
         expect_equal([step.config for step in test_tiers.ALL if step.takes(target)],

@@ -35,9 +35,10 @@ class Target:
         return self.has("e2e", "noasan") and not self.has("sanitized")
 
     @property
-    def of_administration(self) -> bool:
-        """Only operators reach this code. Sanitizing it takes much of a run, so CI uses the default build."""
-        return self.has("administration") or self.label.startswith(("//ops/cli", "//node/admin/", "//tests/cli:"))
+    def sanitized_in_ci(self) -> bool:
+        """This code parses what strangers send. CI has no time to compile the rest twice."""
+        is_parser = self.has("parser") or self.label.startswith(("//base", "//smtp", "//tests/smtp"))
+        return is_parser and not self.optimised_only
 
     @property
     def quick(self) -> bool:
@@ -75,9 +76,8 @@ _PROCESS_TESTS = (
 )
 EXTENDED = (
     *_PROCESS_TESTS,
-    Step("unit tests of the administration", "opt", 3,
-         lambda one: one.of_administration and not (one.optimised_only or one.quick)),
-    Step("other unit tests, ASan and UBSan", "asan", 3, lambda one: not (one.optimised_only or one.of_administration)),
+    Step("other unit tests", "opt", 3, lambda one: not (one.sanitized_in_ci or one.optimised_only or one.quick)),
+    Step("base and smtp, ASan and UBSan", "asan", 3, lambda one: one.sanitized_in_ci),
 )
 ALL = (
     *QUICK,

@@ -195,11 +195,13 @@ def main():
             counter.run(f"{operation.name} fails with {errno.errorcode[error]}", on_a_new_site, links,
                         an_operation_fails, operation, error,
                         tier=Tier.CI if operation in (Operation.CHANGE, Operation.ALL) else Tier.ALL)
+        tiers = {syncs_fail_on_all_nodes: Tier.CI, what_failed_to_sync_is_written_again: Tier.CI,
+                 no_file_can_be_read_for_over_a_minute: Tier.SOAK}
         for case in (syncs_fail_on_all_nodes, what_failed_to_sync_is_written_again, a_table_cannot_be_read,
                      the_inodes_are_used_up, the_file_system_is_read_only_at_the_start,
                      no_file_can_be_read_for_over_a_minute):
             counter.run(case.__name__.replace("_", " "), on_a_new_site, links, case,
-                        tier=Tier.SOAK if case is no_file_can_be_read_for_over_a_minute else Tier.CI)
+                        tier=tiers.get(case, Tier.ALL))
     return counter.finish()
 
 

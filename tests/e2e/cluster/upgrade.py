@@ -105,7 +105,7 @@ def nodes_are_upgraded_in_turn(world):
 
 def the_level_is_raised_under_load(world):
     cluster = world.cluster
-    cluster.wait_spread()
+    cluster.settle()
     loads = cluster_world.Loads("raise", cluster.nodes)
     loads.wait_for(20)
     for node in cluster.nodes:
@@ -336,8 +336,10 @@ def main():
             counter.run("the old build does not start any more", the_old_build_does_not_start, world)
             counter.run("the new build comes back", the_new_build_comes_back, world)
             counter.run("the old build does not join", the_old_build_does_not_join, world)
-            counter.run("a plain raise stops at the oldest build", a_plain_raise_stops_at_the_oldest_build, world)
-            counter.run("only the unreleased level needs a flag", only_the_unreleased_level_needs_a_flag, world)
+            counter.run("a plain raise stops at the oldest build", a_plain_raise_stops_at_the_oldest_build, world,
+                        tier=Tier.ALL)
+            counter.run("only the unreleased level needs a flag", only_the_unreleased_level_needs_a_flag, world,
+                        tier=Tier.ALL)
             if counter.failed:
                 cluster.print_logs()
         counter.run("who missed the raise gets nothing with the old build",

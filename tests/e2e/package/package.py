@@ -278,7 +278,8 @@ def main() -> int:
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     counter = cases.from_arguments(__doc__)
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
-        counter.run("ops/dev install, and a relay beside the clone", ops_dev_install_makes_one_too, pathlib.Path(name))
+        counter.run("ops/dev install, and a relay beside the clone", ops_dev_install_makes_one_too, pathlib.Path(name),
+                    tier=Tier.ALL)
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
         try:
             installed = Installed(pathlib.Path(name))
