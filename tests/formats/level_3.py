@@ -52,7 +52,8 @@ class Receivers:
     """The webhook's receiver, and a sink that is the primary and also gets the mailings."""
 
     def __init__(self, defer_tries):
-        self.sink = sink_module.Sink(sink_module.SinkOptions(defer_tries=defer_tries), SINK_PORT)
+        self.sink = sink_module.Sink(sink_module.SinkOptions(defer_tries=defer_tries, defer_reply=sample.DEFERRAL),
+                                     SINK_PORT)
         self._server = http.server.ThreadingHTTPServer(("127.0.0.1", WEBHOOK_PORT), _WebhookHandler)
         self._server.posts = []
 

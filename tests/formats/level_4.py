@@ -89,7 +89,8 @@ class World:
 def _started(old, name=None, clock_offset=0):
     """A new node, or that of the sample `name`."""
     with credentials.site() as site, \
-            sink.Sink(sink.SinkOptions(defer_tries=0 if name else 1000), level_3.SINK_PORT) as receiver, \
+            sink.Sink(sink.SinkOptions(defer_tries=0 if name else 1000, defer_reply=sample.DEFERRAL),
+                      level_3.SINK_PORT) as receiver, \
             scripted_smtp.Host(port=WRONG_PORT, answers={"RCPT": NO_RELAY}) as wrong_hop, \
             scripted_smtp.Host(port=WRONG_PRIMARY_PORT, answers={"RCPT": NO_RELAY}) as wrong_primary:
         options = site.options(routes={"*": f"[127.0.0.1]:{receiver.port}"}, policy_file=not name, policy_extra=POLICY,

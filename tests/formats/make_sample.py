@@ -194,7 +194,7 @@ def half_a_message(node):
 def make(release, count):
     """With the programs that HOLDFAST_BIN names."""
     level = released.RELEASES[release].level
-    sink_options = sink_module.SinkOptions(defer_tries=1000, late_seconds=600)
+    sink_options = sink_module.SinkOptions(defer_tries=1000, defer_reply=sample.DEFERRAL, late_seconds=600)
     with sink_module.Sink(sink_options) as sink, socket.create_server(("127.0.0.1", 0)) as silent, \
             credentials.site() as site, tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
         folder = pathlib.Path(name)

@@ -274,7 +274,7 @@ def an_interrupted_import_of_two_exports_delivers_once():
 
             cluster.start()
             first, second, third = cluster.nodes
-            cluster.wait_spread()
+            cluster.settle()
             repeat(first, exports[1] / f"messages/{ids['last']}.json")
             interrupt_import(first, exports, exports[0] / f"messages/{ids['large']}.eml")
             repeat(second, *exports)

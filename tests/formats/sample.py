@@ -34,6 +34,7 @@ FOLDER = pathlib.Path(__file__).absolute().parent
 # Discard: never used by a server of today, and below what the kernel hands out.
 CLOSED_PORT = 9
 CLUSTER_ID = "sample"
+DEFERRAL = "451 4.7.1 not now, come again"  # What the samples of all releases contain.
 SIZES = (1, 3)  # Numbers of nodes: each release has a sample of each.
 FILES = "files"
 UNTRUSTED = "192.0.2.9"  # A source address for clients, after enter_network().

@@ -152,7 +152,7 @@ def record(folder, level, start):
     zone = {"site.test": dns_responder.Answer(hosts),
             "first.test": dns_responder.Answer(((dns_responder.A, scripted_smtp.FIRST),)),
             "second.test": dns_responder.Answer(((dns_responder.A, scripted_smtp.SECOND),))}
-    sink_options = sink_module.SinkOptions(defer_tries=1000, late_seconds=600)
+    sink_options = sink_module.SinkOptions(defer_tries=1000, defer_reply=sample.DEFERRAL, late_seconds=600)
     with sink_module.Sink(sink_options) as sink, credentials.site() as site, proxy.Network(recorder.hear) as network:
         site.zone.update(zone)
         options = site.options(level, routes={"*": f"[127.0.0.1]:{sink.port}"})

@@ -79,7 +79,6 @@ def three_nodes() -> Iterator[chaos_world.Cluster]:
     with netns.Links() as links, tempfile.TemporaryDirectory() as folder, \
             chaos_world.Cluster(len(NUMBERS), options, links, pathlib.Path(folder)) as cluster:
         cluster.start()
-        cluster.wait_spread()
         yield cluster
 
 
@@ -128,7 +127,6 @@ def transfers(cluster: chaos_world.Cluster, options: argparse.Namespace) -> Iter
                 for node in cluster.nodes:
                     node.kill()
                 cluster.start()
-                cluster.wait_spread()
             for turn, mbit in enumerate(options.mbit):
                 yield round_trip, mbit, transfer(cluster, f"large-{turn}-{round_trip}", mbit, options.bytes)
 

@@ -134,7 +134,6 @@ def search_sent(count: int, runs: int) -> None:
                                       expiry="1d", steady_leaders=False)
         with cluster_module.Cluster(3, options) as cluster:
             cluster.start()
-            cluster.wait_spread()
             with concurrent.futures.ThreadPoolExecutor(SESSIONS) as pool:
                 parts = pool.map(lambda at: send(cluster.nodes[at % 3], range(at, count, SESSIONS)), range(SESSIONS))
                 mails = sorted((mail for part in parts for mail in part), reverse=True)

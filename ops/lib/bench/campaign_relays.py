@@ -124,7 +124,7 @@ class Survivors(Nodes):
         super().configure()
         self.nodes[-1].kill()
         self.nodes, self.ports = self.nodes[:-1], self.ports[:-1]
-        self._owner.wait_spread()
+        cases.wait_until(self._owner.spread, cases.HANG_SECONDS, "the survivors share the groups", poll=0.2)
 
 
 class SigningPostfix(relays.Postfix):

@@ -30,7 +30,7 @@ async def submit_backlog(port: int, prefix: str) -> list[Any]:
 
 
 def crash_once(room: Any, prefix: str) -> dict[str, float]:
-    room.cluster.wait_spread()
+    room.cluster.settle()
     victim, _ = room.victim()
     node, host = room.cluster.nodes[victim - 1], cluster_module.host_name(victim)
     room.tails.read()

@@ -202,7 +202,6 @@ def main():
                                            steady_leaders=False)
         with cluster_module.Cluster(3, node_options) as cluster:
             cluster.start()
-            cluster.wait_spread()
             trials, counter = run_trials(Room(cluster, sink), options)
     report(trials, options, timers)
     return counter.finish()

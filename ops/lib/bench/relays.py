@@ -80,8 +80,6 @@ class Holdfast:
     def __enter__(self) -> "Holdfast":
         try:
             self._owner.start()
-            if len(self.nodes) > 1:
-                self._owner.wait_spread()
         except BaseException:
             self._owner.__exit__(*sys.exc_info())
             raise

@@ -61,7 +61,7 @@ class Trials:
     def run(self, kill: bool) -> tuple[float, float]:
         """(longest gap, seconds until the dead node's mail goes on or 0)."""
         cluster, options = self._room.cluster, self._options
-        cluster.wait_spread()
+        cluster.settle()
         victim, led = self._room.victim()
         ports = [node.smtp_port for number, node in enumerate(cluster.nodes, 1) if number != victim]
         self._records.append(self._bulk.directory / f"load{len(self._records)}.txt")

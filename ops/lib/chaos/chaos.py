@@ -340,7 +340,6 @@ def play(options, directory):
             cluster.receiver_port = receiver_port
             cluster.ignores_syncs = options.ignore_syncs
             cluster.start()
-            cluster.wait_home()
             chaos = Chaos(options, cluster, sink, directory, mailing, features)
             chaos.run()
             if chaos.counter.failed:

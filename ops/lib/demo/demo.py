@@ -253,7 +253,6 @@ def main():
             with cluster_module.Cluster(3, node_options) as cluster:
                 print("Starting three nodes ...", flush=True)
                 cluster.start()
-                cluster.wait_spread()
                 senders, kill = run(options, cluster, sink, mailing)
                 mailed = kill and mailing.report(cluster.nodes[0])
                 if not mailed:

@@ -89,13 +89,15 @@ class Cluster:
         for node in self.nodes:
             node.__exit__(*reason)
 
-    def start(self):
-        """Starts all and waits until each accepts mail."""
+    def start(self, settled=True):
+        """Starts all and waits until each accepts mail, and then for settle()."""
         for node in self.nodes:
             node.spawn()
         for node in self.nodes:
             cases.wait_until(node.ready, FORM_SECONDS, lambda node=node: f"ready; last log lines:\n{node.log_tail()}",
                              poll=0.02)
+        if settled:
+            self.settle()
 
     def print_logs(self):
         for node in self.nodes:
@@ -130,37 +132,31 @@ class Cluster:
             max(counts.values()) - min(counts.values()) <= 1
 
     def _away(self):
-        """{queue group: its home node} for those that another node leads, or none."""
-        return {int(one["group"]): int(one["home_node_id"]) for one in self.status()["groups"]
-                if int(one.get("group", 0)) != 0 and int(one.get("leader_node_id", 0)) != int(one["home_node_id"])}
+        """{queue group: its home node} for those that should have another leader. A group whose home node is stopped
+        or drained may be at any node that is neither."""
+        views = [self.status(node) for node in self.running()]
+        able = {view["node_id"] for view in views for one in view["nodes"]
+                if one["node_id"] == view["node_id"] and one["state"] != "DRAINING"}
+        return {int(one["group"]): int(one["home_node_id"]) for one in views[0]["groups"][1:]
+                if one["leader_node_id"] not in ({one["home_node_id"]} & able or able)}
 
-    def _wait_placed(self, placed, seconds, what):
+    def _wait_placed(self):
         """With steady leaders, the nodes move a group only once, so a second move has to be requested."""
         request_from = time.monotonic() + BALANCE_SECONDS
 
-        def look():
-            if placed():
-                return True
-            if is_steady(self.options) and time.monotonic() > request_from and self.running() == self.nodes:
-                for group, home in self._away().items():
-                    self.nodes[0].cli("cluster", "transfer", "--group", str(group), "--to", str(home), check=False)
-            return False
-        cases.wait_until(look, seconds, what, poll=0.2)
-
-    def wait_spread(self, seconds=SPREAD_SECONDS):
-        self._wait_placed(self.spread, seconds, lambda: f"leaders spread evenly: {self.led()}")
-
-    def wait_home(self, seconds=SPREAD_SECONDS):
-        """Each queue group is led by its home node. After wait_spread(), groups may still be moving there."""
-        self._wait_placed(lambda: not self._away(), seconds, lambda: f"groups are at home: {self._away()}")
+        def placed():
+            away = self._away()
+            if is_steady(self.options) and time.monotonic() > request_from:
+                for group, home in away.items():
+                    self.running()[0].cli("cluster", "transfer", "--group", str(group), "--to", str(home), check=False)
+            return not away
+        cases.wait_until(placed, SPREAD_SECONDS, lambda: f"groups are at home: {self._away()}", poll=0.2)
 
     def settle(self) -> None:
-        """Waits until the running nodes agree on running leaders, have the cluster's level in all groups, and have
-        applied and logged all that was committed before. If all nodes run, each group is also at home, so none may
-        be drained."""
+        """Waits until each group is at home, unless that node is stopped or drained, and the running nodes agree on
+        the leaders, have the cluster's level in all groups, and have applied and logged all that was committed."""
         running = self.running()
-        if running == self.nodes:
-            self.wait_home()
+        self._wait_placed()
         committed = [(one["group"], int(one["commit_index"])) for node in running
                      for one in self.status(node)["groups"]]
 

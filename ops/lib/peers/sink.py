@@ -70,7 +70,7 @@ class Record:
 @dataclasses.dataclass(frozen=True)
 class SinkOptions:
     defer_tries: int = 2
-    defer_reply: str = "451 4.7.1 not now, come again"  # Amid deliveries, a node takes this one for a rate limit.
+    defer_reply: str = "452 4.2.2 mailbox full"  # It concerns one mailbox, so it slows no other mail.
     late_seconds: float = 0.3
     content_bytes_max: int = 64 << 20
     hide: tuple = ()  # EHLO keywords that are not offered: "8BITMIME", "SMTPUTF8", "SIZE".

@@ -23,7 +23,6 @@ SYNC_SECONDS = 5
 def a_follower_with_a_slow_disk() -> None:
     with FaultyCluster(3, harness.NodeOptions()) as cluster:
         cluster.start()
-        cluster.settle()
         number = cluster.control_leader() % 3 + 1
         node = cluster.nodes[number - 1]
         before = node.metric("holdfast_policy_version")
@@ -51,7 +50,6 @@ def a_peer_address() -> None:
         admin_protos.generate(pathlib.Path(folder))
         messages, stubs = (importlib.import_module(f"proto.members_{name}") for name in ("pb2", "pb2_grpc"))
         cluster.start()
-        cluster.settle()
         leader = cluster.control_leader()
         node, moved = cluster.nodes[leader - 1], leader % 3 + 1
         with grpc.insecure_channel(f"unix:{node.socket}") as channel:

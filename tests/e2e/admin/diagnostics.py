@@ -47,7 +47,6 @@ def content_and_audit_on_every_node() -> None:
     options = harness.NodeOptions(routes={"*": DEAD_END}, retry_waits=("1h",))
     with cluster_module.Cluster(3, options) as cluster:
         cluster.start()
-        cluster.settle()  # A move of the control group to the node that is drained below would delay audit entries.
         identity, content = send(cluster.nodes[0], "shown", size=700_000)
         for node in cluster.nodes:
             whole = base64.b64decode(node.cli_json("queue", "cat", identity, "--body")["content"])
@@ -186,7 +185,6 @@ def any_node_may_be_asked_why() -> None:
     options = harness.NodeOptions(routes={"*": DEAD_END}, retry_waits=("1h",))
     with cluster_module.Cluster(3, options) as cluster:
         cluster.start()
-        cluster.settle()
         identity, _ = send(cluster.nodes[0], "why")
         group = next(entry["group"] for entry in cluster.nodes[0].cli_json("queue", "list")["messages"])
         leader = next(int(one["leader_node_id"]) for one in cluster.status()["groups"] if one["group"] == group)

@@ -31,7 +31,6 @@ def send(node):
 def drained_nodes_do_not_count_towards_fault_tolerance():
     with scripted_smtp.Host() as host, cluster_module.Cluster(3, harness.NodeOptions(routes={"*": host.hop})) as nodes:
         nodes.start()
-        nodes.settle()
         first, second, third = nodes.nodes
         third.cli("node", "drain")
         wait_says(second, "overview", "2 of 3 nodes accept mail. The cluster tolerates 1 failure.")

@@ -17,7 +17,7 @@ from cases import expect, expect_equal, wait_until
 SECONDS = 60
 POLICY = 'keep_subjects: true streams { name: "news" }'
 # A reply about one mailbox causes no backoff, whose deferrals would be counted too.
-SINK = sink.SinkOptions(keep_content=False, defer_tries=1, defer_reply="452 4.2.2 mailbox full")
+SINK = sink.SinkOptions(keep_content=False, defer_tries=1)
 
 
 def send(node, recipient, fields=""):

@@ -55,7 +55,7 @@ def unreachable():
         expect_equal(world.node.cli_json("hosted", "list", "--down").get("domains", []), [], "down, for scripts")
         world.nodes[1].terminate()
         world.nodes[1].start()
-        world.cluster.wait_home()
+        world.cluster.settle()
         expect_one_description(world, "unreachable")
 
         world.node.cli("destination", "pause", DOMAIN, "--for", "1h", "--reason", "a move")

@@ -143,7 +143,6 @@ class World:
             with node.config.open("a") as file:
                 file.write(f'{steady.overload}timing {{ {timers}drain_deadline: "60s" }}\n')
         self.cluster.start()
-        self.cluster.settle()
 
 
 def the_guide_sends_from_the_pool(world):

@@ -219,7 +219,6 @@ def campaign(world):
 def late_groups():
     """A frozen node keeps its groups until the election timeout, so they cannot confirm a pause."""
     with World(nodes=3, timers={"election_min": "10s", "election_max": "15s"}, steady_leaders=False) as world:
-        world.cluster.wait_home()
         mailing_id = send(world, list_of(addresses("late", 3000)), "late", "--at", "1h")["mailing"]["id"]
         leaders = {one["group"]: int(one["leader_node_id"]) for one in world.cluster.status()["groups"]}
         home_leader = leaders[1 + store_stamp.crc32c(mailing_id.encode()) % 12]

@@ -73,7 +73,6 @@ def main():
     counter = cases.from_arguments(__doc__)
     with cluster_world.started(counter, sink_module.SinkOptions(keep_content=False), in_doubt_wait="2s",
                                policy_extra=cluster.NO_REBUILDS) as world, counter.story():
-        world.cluster.wait_spread()
         counter.run("a plain restart is welcome", a_plain_restart_is_welcome, world)
         counter.run("an old copy is found out", an_old_copy_is_found_out, world)
         counter.run("it stays out when the others have forgotten",

@@ -76,7 +76,6 @@ def a_jump_of_one_node_changes_no_mail():
     with sink_module.Sink(sink_module.SinkOptions(defer_tries=10**6)) as sink, \
             Cluster(3, options_of(sink.port)) as cluster:
         cluster.start()
-        cluster.wait_spread()
         for number, node in enumerate(cluster.nodes):
             send(node, f"node{number}")
         for node, days in zip(cluster.nodes[1:], (400, -6)):
@@ -104,7 +103,6 @@ def a_jump_of_most_nodes_ends_no_mail():
     with sink_module.Sink(sink_module.SinkOptions(defer_tries=10**6)) as sink, \
             Cluster(3, options_of(sink.port)) as cluster:
         cluster.start()
-        cluster.wait_spread()
         first, second, third = cluster.nodes
         for number, node in enumerate(cluster.nodes):
             send(node, f"node{number}")

@@ -79,7 +79,6 @@ def one_node_of_three_is_damaged():
             sink.hold(name)
         with cluster_module.Cluster(3, options) as cluster:
             cluster.start()
-            cluster.wait_spread()
             sent = dict(send(cluster.nodes[number % 3], number) for number in range(MESSAGES))
             node = cluster.nodes[1]
             flipped = damage(node)

@@ -62,7 +62,7 @@ def others_lead_and_the_restarted_node_settles():
         for node in cluster.nodes:
             node.spawn()
         cases.wait_until(lambda: all(node.ready() for node in cluster.nodes), 120, "ready", poll=0.5)
-        cluster.wait_spread()
+        cluster.settle()
         victim, *others = cluster.nodes
         crash.during_attempt(victim)
 

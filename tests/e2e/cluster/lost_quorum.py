@@ -33,7 +33,6 @@ def three_nodes(links):
     with tempfile.TemporaryDirectory() as folder, \
             chaos_world.Cluster(3, options, links, pathlib.Path(folder)) as cluster:
         cluster.start()
-        cluster.settle()
         yield cluster
 
 

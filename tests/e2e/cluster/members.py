@@ -47,7 +47,7 @@ def a_node_that_nobody_added_waits(world):
     result = lose_nothing(world, loads, "join")
     wait_votes(world, (1, 2, 3, 4))
     cases.expect_equal(result.duplicates, 0, "duplicates")
-    world.cluster.wait_spread()
+    world.cluster.settle()
     return f"{result.line()}; leaders {world.cluster.led()}"
 
 
@@ -74,7 +74,7 @@ def waiting_mail_reaches_who_joined(world):
 
 def a_dead_node_is_replaced(world):
     """One command, and the dead one does not come back."""
-    world.cluster.wait_spread()
+    world.cluster.settle()
     world.node(2).kill()
     loads = cluster_world.Loads("repl", [world.node(n) for n in (1, 3)])
     loads.wait_for(20)

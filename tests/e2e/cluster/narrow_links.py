@@ -34,7 +34,7 @@ def a_burst_that_outlasts_commit_timeout_is_accepted(cluster):
 def a_duplicate_is_not_stored_while_the_first_copy_may_commit(cluster):
     """The first copy needs over 20 s to reach a follower, while heartbeats pass. Each refusal takes 2.5 s."""
     cluster.links.heal()
-    cluster.wait_spread()
+    cluster.settle()
     cluster.links.slow(3, 300, ("tbf", "burst", "3k", "latency", "400ms", "rate"))
     content = bench_links.incompressible("twice", 900_000)
 

@@ -99,7 +99,7 @@ def wait_for_home(world, number):
     cases.wait_until(lambda: groups_led(world.node(number % 3 + 1), number) == 4, HOME_SECONDS,
                      lambda: f"groups come home to node {number}: {world.cluster.led(world.node(number % 3 + 1))}",
                      poll=0.2)
-    world.cluster.wait_spread()
+    world.cluster.settle()
 
 
 def overloads(world, number, part, fault, prefix):
@@ -254,7 +254,6 @@ def too_few_have_room(world):
 def main():
     counter = cases.from_arguments(__doc__)
     with cluster_world.started(counter, make=FaultyCluster, overload=OVERLOAD) as world:
-        world.cluster.wait_spread()
         counter.run("a node is starved", a_node_is_starved, world)
         counter.run("a disk is slow", a_disk_is_slow, world, tier=Tier.SOAK)
         counter.run("a hopeless node sends clients elsewhere", a_hopeless_node_sends_clients_elsewhere, world)

@@ -35,7 +35,6 @@ def a_tolerance_that_counts_votes_and_a_silent_overview():
             return host.taken
 
         nodes.start()
-        nodes.settle()
         first, second, third = nodes.nodes
         for node in (third, second):
             node.cli("node", "drain")

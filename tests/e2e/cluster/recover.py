@@ -144,7 +144,6 @@ def main():
                                            steady_leaders=False)
         with cluster_module.Cluster(3, node_options) as cluster, counter.story():
             cluster.start()
-            cluster.wait_spread()
             world = World(cluster, sink)
             world.all = dict(enumerate(cluster.nodes, 1))
             for name, function in CASES:

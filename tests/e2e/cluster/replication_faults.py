@@ -77,7 +77,7 @@ def expect_no_tolerance(node, faulty, problem):
 def a_leader_that_cannot_commit_loses_its_groups(links):
     with three_nodes(links) as cluster:
         first, second, third = cluster.nodes
-        cluster.wait_spread()
+        cluster.settle()
         queued = send(second, "queued", 8)
         links.drop_large(2, [1, 3])
         start = time.monotonic()

@@ -192,7 +192,7 @@ def change_build(world, number, build):
     cases.wait_until(node.ready, upgrades.READY_SECONDS, lambda: f"ready with {build.name}:\n{node.log_tail()}")
     cases.wait_until(lambda: upgrades.hear_each_other(world.cluster, number, build.level), 20,
                      lambda: f"all nodes know that node {number} speaks {build.level}")
-    world.cluster.wait_spread()
+    world.cluster.settle()
     operate(node)
     clients.wait_for(20)
     text = world.done(clients)
@@ -251,7 +251,6 @@ def run(counter, old):
             if features:
                 features.prepare(cluster.nodes)
             cluster.start()
-            cluster.wait_spread()
             steps = [(f"node {number} gets {build.name}", change_build, world, number, build)
                      for number, build in ((1, TODAY), (2, TODAY), (1, old), (3, TODAY), (1, TODAY))]
             steps += [(f"the feature level is raised to {level}", raise_the_level, world, level)

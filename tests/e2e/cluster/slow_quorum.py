@@ -31,7 +31,6 @@ def the_log_says_why_the_final_dot_is_withheld():
             sink_module.Sink(sink_module.SinkOptions(address=netns.HUB), 25) as sink, \
             chaos_world.Cluster(len(hosts), options, links, pathlib.Path(folder)) as cluster:
         cluster.start()
-        cluster.settle()
         for host in hosts:
             sink.hold(host)
         content = smtp_client.make_message("slow", bench_links.SENDER, bench_links.RECIPIENT, 100)

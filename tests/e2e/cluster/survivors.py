@@ -60,10 +60,6 @@ def main():
     counter = cases.from_arguments(__doc__)
     with cluster_world.started(counter, make=Level3Cluster, timers=TIMERS, retry_waits=("4s",),
                                in_doubt_wait="2s") as world:
-        # Nodes are ready before every group has held its first election, which takes as long as any other.
-        cases.wait_until(lambda: all(world.cluster.all_led(node) for node in world.cluster.nodes), 60, "first leaders")
-        # A group that is being handed over to the dying node would have to wait for an election too.
-        world.cluster.wait_home()
         counter.run("the others take mail at once", the_others_take_mail, world)
     return counter.finish()
 

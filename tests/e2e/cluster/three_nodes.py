@@ -184,7 +184,7 @@ def rolling_restart(world):
             loads.wait_for(10)
             world.node(number).spawn()
             cases.wait_until(world.node(number).ready, 30, lambda: "ready after the restart")
-        world.cluster.wait_spread()
+        world.cluster.settle()
         loads.stop()
         for load in loads.loads:
             cases.expect(not load.refused and not load.broken,
@@ -202,7 +202,7 @@ def drain_and_return(world):
     cases.expect_equal(world.cluster.led(node).get(2, 0), 0, "groups led by a drained node")
     cases.expect_equal(node.http("/readyz")[0], 503, "/readyz of a drained node")
     node.cli("node", "undrain")
-    world.cluster.wait_spread()
+    world.cluster.settle()
     return f"leaders {world.cluster.led()}"
 
 

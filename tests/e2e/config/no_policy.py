@@ -58,7 +58,6 @@ def main():
             counter, policy_file=False,
             node_extra=f'resolver {{ forwarders: "127.0.0.1:{responder.port}" timeout: "5s" }}\n') as world, \
             counter.story():
-        world.cluster.wait_spread()
         acknowledged = []
         counter.run("mail is taken while the control group elects",
                     mail_is_taken_while_the_control_group_elects, world, acknowledged)

@@ -292,7 +292,6 @@ def three_nodes(world):
     with cluster.Cluster(3, options) as nodes, contextlib.ExitStack() as stack:
         filters = [stack.enter_context(PyMilter("first", node.directory / "milter")) for node in nodes.nodes]
         nodes.start()
-        nodes.wait_spread()
         one, two, three = nodes.nodes
 
         filters[2].kill()
@@ -310,7 +309,7 @@ def three_nodes(world):
         queue_id = queue_id_of(submit(two.smtp_port, message("first discard")[1]))
         cases.wait_until(lambda: "Discarded by milter first" in three.cli("trace", queue_id, check=False).stdout,
                          SECONDS, "another node has recorded the discard")
-        nodes.wait_spread()  # The node without its filter leads its share.
+        nodes.settle()  # The node without its filter leads its share.
 
         # The client does not confirm the 250, and repeats the message at another node.
         content = message("first unique")[1]

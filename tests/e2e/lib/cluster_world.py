@@ -62,7 +62,7 @@ class World:
                 node.spawn()
         for node in self.cluster.nodes:
             cases.wait_until(node.ready, 30, lambda node=node: f"ready again:\n{node.log_tail()}")
-        self.cluster.wait_spread()
+        self.cluster.settle()
 
     def settle(self, acknowledged, prefix):
         """Waits for the empty queue; the account, whose only faults are duplicates of what was in doubt."""
@@ -110,5 +110,4 @@ def started(counter, sink_options=None, make=cluster_module.Cluster, via=cluster
 def on_own_cluster(case: Callable[..., str | None], *arguments: object, **options: Any) -> str | None:
     """Runs case(world, *arguments) on a new, settled cluster. `options`: as for started()."""
     with started(cases.Cases(), **options) as world:
-        world.cluster.settle()
         return case(world, *arguments)

@@ -22,6 +22,7 @@ class FaultyCluster(cluster_module.Cluster):
                 node.spawn()
         for node in self.nodes:
             cases.wait_until(node.ready, cluster_module.FORM_SECONDS, lambda node=node: f"ready:\n{node.log_tail()}")
+        self.settle()
 
 
 class SlowSyncs:

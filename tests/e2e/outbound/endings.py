@@ -198,7 +198,9 @@ def running_is_not_in_doubt() -> None:
 
 
 def each_its_own_answer() -> None:
-    with sink_module.Sink(sink_module.SinkOptions(defer_tries=100)) as sink:
+    """A deferral in unknown words does not stall the other recipients."""
+    options = sink_module.SinkOptions(defer_tries=100, defer_reply="451 4.7.1 not now, come again")
+    with sink_module.Sink(options) as sink:
         with harness.Node(harness.NodeOptions(routes={"*": f"[127.0.0.1]:{sink.port}"}, retry_waits=("1h",),
                                               expiry="2h")) as node:
             node.start()

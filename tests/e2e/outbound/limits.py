@@ -142,7 +142,6 @@ def main():
              'recipients_per_transaction_max: 2 retry { waits: "1h" } }')
     with cluster_world.started(counter, sink_module.SinkOptions(keep_content=False, late_seconds=ANSWER_SECONDS),
                                in_doubt_wait="2s", connections_per_destination_max=LIMIT, policy_extra=rate) as world:
-        world.cluster.wait_spread()
         counter.run("the limit holds", the_limit_holds, world)
         counter.run("one node may use most", one_node_may_use_most, world)
         counter.run("a rate holds", a_rate_holds, world)

@@ -75,7 +75,6 @@ class World(cluster_module.Cluster):
             node_extra=f'secrets_key_file: "{folder}/secrets"\n',
             policy_extra=f'routes {{ destination: "*" next_hop: "mx" port: {self.host.port} tls: TLS_VERIFY }}'))
         stack.enter_context(self).start()
-        self.wait_home()
 
     def make_node(self, options):
         fault = self.fault if len(self.zones) == 1 else Fault({})
@@ -171,7 +170,7 @@ def a_login_is_refused_from_one_node(stack):
     wait_until(lambda: all(map(blames_only_the_node, world.nodes)), SECONDS, "the overview names the cause", 1)
     world.bad_host.answers = {}
     world.nodes[1].cli("route", "test", "far.test")
-    world.wait_home()
+    world.settle()
     return f"delivered after {seconds:.0f} s"
 
 

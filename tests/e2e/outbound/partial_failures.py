@@ -107,7 +107,7 @@ class World:
         """Removes all faults, and waits until every node leads its share again."""
         remove_faults(self.cluster.links)
         start = time.monotonic()
-        self.cluster.wait_spread()
+        self.cluster.settle()
         return time.monotonic() - start
 
 
@@ -312,7 +312,6 @@ def on_own_cluster(case: Callable[[World], str | None], links: netns.Links, drop
         for node in cluster.nodes:
             shutil.copy(key, node.directory / KEY_FILE)
         cluster.start()
-        cluster.settle()
         return case(World(cluster, sink, zone, drop))
 
 

@@ -139,7 +139,6 @@ def route_to_a_member_waits_on_every_node() -> None:
             file.write(f'listeners {{ address: "0.0.0.0:{port}" roles: MX }}\n')
         routes = {"literal.test": f"[127.0.0.1]:{second.smtp_port}", "named.test": f"[primary.own.test]:{port}"}
         nodes.start()
-        nodes.settle()
         first.apply_policy(routes=routes)
         for node in nodes.nodes:
             wait_until(lambda node=node: "named.test" in node.cli("policy", "show").stdout, 30, "the routes")

@@ -69,7 +69,6 @@ class World:
         for node in self.cluster.nodes:
             shutil.copy(folder / "secrets.key", node.directory)
         self.cluster.start()
-        self.cluster.wait_home()
         self.node = self.cluster.node(1)
         self.node.cli("secret", "set", "provider", input_text="password")
         wait_until(lambda: all(len(node.cli_json("pool", "list")["pools"][-1]["addresses"]) == 3

@@ -57,7 +57,7 @@ class Trial:
         for node in set(cluster.nodes) - set(cluster.running()):
             node.start()
             node.wait_admin_service()
-        cluster.wait_spread()
+        cluster.settle()
         leader = wait_until(cluster.control_leader, SECONDS, "a leader")
         queued = self.send()
         cluster.nodes[leader - 1].kill()
