@@ -80,8 +80,8 @@ struct ReportFacts {
   std::string to;  // Original sender, or the postmaster.
   // The notice goes to a postmaster because the original could not be returned (RFC 5321 6.1).
   bool for_postmaster = false;
-  std::string envid;  // As received (xtext), or empty.
-  absl::Time arrival;  // InfinitePast: not known.
+  std::string envid;          // As received (xtext), or empty.
+  absl::Time arrival;         // InfinitePast: not known.
   bool utf8_headers = false;  // Of the original.
   std::vector<ReportRecipient> recipients;
   // The original: all of it, or its header section only. One that is not ASCII, or has lines that
