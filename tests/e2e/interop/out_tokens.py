@@ -210,5 +210,4 @@ def run(counter: cases.Cases) -> None:
         with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as directory, \
                 sink_module.Sink() as back:
             pathlib.Path(directory).chmod(0o755)
-            counter.run(f"login: {name}", function, directory, back,
-                        tier=cases.Tier.ALL if function is by_tokens else cases.Tier.CI)
+            counter.run(f"login: {name}", function, directory, back)
