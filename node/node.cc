@@ -435,7 +435,10 @@ void Node::Impl::FlushConfirms() {
 
 void Node::Impl::AddDuties() {
   const NodeEnv& env = node_.env();
-  const auto readiness = [this](const DutyPass&) {
+  const auto readiness = [this, level = state_.level.agreed()](const DutyPass&) mutable {
+    // At a higher level the heartbeat has more facts, which a new cluster's first mail needs.
+    if (const uint32_t now = state_.level.agreed(); std::exchange(level, now) != now)
+      node_.room.BeatSoon();
     node_.early->OnTick(state_.policy.known());
     state_.health.SetSessionsFull(node_.listener->sessions() >= sessions_max_);
     if (state_.policy.Current()->version() > seed_compared_with_)
