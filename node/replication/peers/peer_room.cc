@@ -139,7 +139,10 @@ std::vector<std::string> PeerRoom::HostsOfOthers() const {
     if (address) hosts.push_back(address->host);
     const std::optional<HeardBeat> beat = beats_.Of(node);
     hosts.push_back(beat ? beat->beat.hostname() : "");
-    if (beat) AppendSmtpListeners(beat->beat, address ? address->host : "", &hosts);
+    if (!beat) continue;
+    AppendSmtpListeners(beat->beat, address ? address->host : "", &hosts);
+    // The first heartbeats of a new cluster have no addresses yet.
+    if (beat->beat.outgoing_addresses().empty() && !beat->beat.store_only()) hosts.emplace_back();
   }
   return hosts;
 }
