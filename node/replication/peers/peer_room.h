@@ -121,7 +121,7 @@ class PeerRoom final : public Peers {
   std::map<NodeId, std::unique_ptr<raft::PeerProbe>> ProbePeers();
   // For Beat.next_certificate.
   void SetNextCertificate(std::string chain);
-  // Names and IP addresses of the other nodes; "" for a name that is not known yet.
+  // Names and IP addresses of the other nodes; "" for one that is not known yet.
   // Also "ip:port" for each of their SMTP listeners.
   std::vector<std::string> HostsOfOthers() const;
   // A sentence for operators if two processes have one node ID; otherwise empty.
