@@ -36,7 +36,7 @@ class Target:
 
     @property
     def sanitized_in_ci(self) -> bool:
-        """This code parses what strangers send. CI has no time to compile the rest twice."""
+        """This code parses untrusted input. CI has no time to compile the rest twice."""
         is_parser = self.has("parser") or self.label.startswith(("//base", "//smtp", "//tests/smtp"))
         return is_parser and not self.optimised_only
 
