@@ -347,8 +347,8 @@ void AdminServices::AddBackups(const MaintenanceParts& maintenance) {
 
 void AdminServices::AddServices() {
   services_.push_back(MakeSecretService({node_.env(), *node_.records, node_.cluster->beats()}));
-  services_.push_back(MakePauseService(*node_.records, state_.level, state_.policy, clock_,
-                                       node_.relay->actions()));
+  services_.push_back(
+      MakePauseService(*node_.records, state_.policy, clock_, node_.relay->actions()));
   services_.push_back(
       MakeHostedService(node_.relay->recipients(), node_.forwarding->bounces, clock_));
   services_.push_back(MakeDirectoryService(*directories_));
@@ -370,7 +370,7 @@ void AdminServices::AddServices() {
   services_.push_back(MakeKeptService({node_.env(), *node_.relay, state_, *node_.host, *node_.store,
                                        FreshRowsOf(node_.env()), node_.forwarding->forwarder}));
   services_.push_back(MakeOverviewService(*overview_, clock_));
-  services_.push_back(MakeRevocationService(*node_.records, state_.level));
+  services_.push_back(MakeRevocationService(*node_.records));
   member_context_ = node_.shutdown.Make<ThreadContext>(StopPhase::kAdmin, "hf-member", 2);
   maintain_context_ = node_.shutdown.Make<ThreadContext>(StopPhase::kAdmin, "hf-maintain", 4);
   const MaintenanceParts maintenance{node_.env(),

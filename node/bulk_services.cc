@@ -108,7 +108,7 @@ void BulkServices::Serve(std::vector<std::unique_ptr<grpc::Service>>* services) 
   AddTemplateRoutes(*templates_, api_->router());
   services->push_back(MakeMailingService(*mailings_, *templates_, env));
   AddSuppressionRoutes(api_->router(), suppression_->suppressions(), state_.policy);
-  services->push_back(MakeSuppressionService(*suppression_, state_.level));
+  services->push_back(MakeSuppressionService(*suppression_));
   AddUnsubscribeRoutes(api_->router(), suppression_->suppressions(), state_.policy,
                        [this](const command::Feedback& feedback, absl::Time deadline) {
                          return feedback_->recorder().RecordAndWait(feedback, deadline);

@@ -65,8 +65,7 @@ class DomainServices {
   const Parts parts_;
   const std::unique_ptr<smtp::Resolver> for_zones_;
   OutboundIdentities identities_;
-  CertificateStore stored_certificates_{
-      {parts_.record_store, parts_.peers, parts_.level, parts_.clock}};
+  CertificateStore stored_certificates_{{parts_.record_store, parts_.peers, parts_.clock}};
   DkimWatch keys_;
   DnsBatchResolver dns_;
   HttpsClient https_;

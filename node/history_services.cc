@@ -11,8 +11,7 @@
 namespace holdfast::node {
 
 absl::Status HistoryServices::Start(const NodeSettings& settings, raft::Store& store,
-                                    PeerRoom& peers, const FeatureLevel& level,
-                                    const Clock& clock) {
+                                    PeerRoom& peers, const Clock& clock) {
   History::Options options;
   options.store.directory = settings.data_dir + "/history";
   options.store.bytes_max = settings.history.bytes_max;
@@ -30,7 +29,7 @@ absl::Status HistoryServices::Start(const NodeSettings& settings, raft::Store& s
                                                clock, settings.data_dir + "/figures");
   ServeFigures(*statistics_, peers.gate());
   if (settings.history.keep) {
-    history_ = History::Start({peers, level, clock, statistics_.get()}, options);
+    history_ = History::Start({peers, clock, statistics_.get()}, options);
     history_->Serve(peers.gate());
   }
   StartRejections(settings, peers, clock);

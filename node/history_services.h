@@ -25,7 +25,7 @@ class HistoryServices {
  public:
   // Call before the groups start. Fails if the store cannot be read.
   absl::Status Start(const NodeSettings& settings, raft::Store& store, PeerRoom& peers,
-                     const FeatureLevel& level, const Clock& clock);
+                     const Clock& clock);
   // Writes what is still queued, and saves the statistics.
   void Stop();
 

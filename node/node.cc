@@ -253,7 +253,7 @@ absl::Status Node::Impl::MakeRelay() {
   HOLDFAST_ASSIGN_OR_RETURN(auto resolver,
                             MakeResolver(node_.io.first().get_executor(), settings_.resolver));
   node_.sts = std::make_unique<StsPolicyFetcher>(
-      StsPolicyFetcher::Parts{state_.destinations, clock_, state_.level,
+      StsPolicyFetcher::Parts{state_.destinations, clock_,
                               [this](HttpsRequest request, HttpsClient::Done done) {
                                 node_.policies_https.Fetch(std::move(request), std::move(done));
                               }},
@@ -340,8 +340,8 @@ absl::Status Node::Impl::MakeServices() {
   node_.checks.Set(InboundChecks::kSrsBounces, &node_.forwarding->bounces);
   node_.checks.Set(InboundChecks::kForwarding, &node_.forwarding->mail);
   node_.records = std::make_unique<RecordStore>(
-      RecordStore::Parts{state_.records, node_.secret_keys, node_.relay->groups(), state_.level,
-                         clock_, [this] { return state_.health.MayStamp(); }, &node_.room});
+      RecordStore::Parts{state_.records, node_.secret_keys, node_.relay->groups(), clock_,
+                         [this] { return state_.health.MayStamp(); }, &node_.room});
   node_.logins.slow().ConvertWith(
       std::bind_front(StoreConvertedUser, std::ref(*node_.records), std::cref(clock_)));
   HOLDFAST_ASSIGN_OR_RETURN(
@@ -366,12 +366,7 @@ peer_call::Beat Node::Impl::MakeBeat() {
   beat.set_admin_port(admin_port());
   node_.domains->acme().AddToBeat(&beat);
   *beat.mutable_ports() = PortsOf(settings_);
-  if (state_.level.agreed() < kMemberSettingsLevel) {
-    for (peer_call::Port& port : *beat.mutable_ports()->mutable_all()) port.clear_implicit_tls();
-  }
-  if (state_.level.Has(Feature::kNodeFactsInHeartbeats) && !settings_.store_only) {
-    node_.domains->AddToBeat(&beat);
-  }
+  if (!settings_.store_only) node_.domains->AddToBeat(&beat);
   AddFindings(LocalProblems({node_.own_hosts, state_.health, node_.certificates, node_.dnssec.get(),
                              node_.history.history()}),
               node_.relay->queues().logins().Refused(*state_.policy.Current()), &beat);
@@ -381,8 +376,7 @@ peer_call::Beat Node::Impl::MakeBeat() {
 absl::Status Node::Impl::StartGroups() {
   raft::GroupHostOptions host_options = HostOptionsOf(settings_);
   HOLDFAST_RETURN_IF_ERROR(UseDivergenceFile(settings_.data_dir, &host_options));
-  HOLDFAST_RETURN_IF_ERROR(
-      node_.history.Start(settings_, *node_.store, node_.room, state_.level, clock_));
+  HOLDFAST_RETURN_IF_ERROR(node_.history.Start(settings_, *node_.store, node_.room, clock_));
   node_.shutdown.Add(StopPhase::kThreads, [this] { node_.history.Stop(); });
   node_.session_log.SetRejectionListener(node_.history.rejection_listener());
   StartContexts();
@@ -436,7 +430,7 @@ void Node::Impl::FlushConfirms() {
 void Node::Impl::AddDuties() {
   const NodeEnv& env = node_.env();
   const auto readiness = [this, level = state_.level.agreed()](const DutyPass&) mutable {
-    // At a higher level the heartbeat has more facts, which a new cluster's first mail needs.
+    // Until the heartbeat shows the minimum level, no node hands a group to this one.
     if (const uint32_t now = state_.level.agreed(); std::exchange(level, now) != now)
       node_.room.BeatSoon();
     node_.early->OnTick(state_.policy.known());
@@ -526,18 +520,14 @@ absl::Status Node::Impl::WaitForLeadership() {
   if (!node_.room.alone()) return absl::OkStatus();
   if (node_.relay->control().PolicyVersion() == 0) {
     HOLDFAST_RETURN_IF_ERROR(seed_status_);
-    const uint32_t level = std::max(first_level_, state_.level.agreed());
+    const uint32_t level = std::max({first_level_, state_.level.agreed(), kMinimumLevel});
     HOLDFAST_RETURN_IF_ERROR(CheckSeedLevel(settings_, seed_policy_text_, level));
   }
   const absl::Duration until = clock_.SinceBoot() + kStartTimeout;
-  // Until a group has the node's level, it handles mail as at level 1. A node that cannot deliver
-  // raises none, and must start all the same.
-  const absl::Duration raised_by = clock_.SinceBoot() + absl::Seconds(5);
   while (clock_.SinceBoot() < until) {
     bool all = node_.relay->control().leads() && state_.policy.known();
     for (uint32_t group = 1; group <= kQueueGroupsDefault; ++group) {
       all &= state_.leaders.Leads(GroupId{group});
-      if (clock_.SinceBoot() >= raised_by) continue;
       const auto rows = node_.env().groups.Rows(GroupId{group});
       all &=
           queue::ReadStateVersion(GroupReader(*rows)).value_or(UINT32_MAX) >= state_.level.agreed();

@@ -2,8 +2,8 @@
 
 namespace holdfast::node {
 
-#ifdef HOLDFAST_LEVEL_MAX_OF_TEST
-const LevelRange kProgramLevels{1, HOLDFAST_LEVEL_MAX_OF_TEST};
+#ifdef HOLDFAST_PREVIOUS_LEVELS
+const LevelRange kProgramLevels{1, kMinimumLevel};
 #else
 const LevelRange kProgramLevels = kBuildLevels;
 #endif

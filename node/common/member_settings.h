@@ -15,11 +15,6 @@
 
 namespace holdfast::node {
 
-inline constexpr uint32_t kMemberSettingsLevel = 5;
-// From this level on, `setup` and `grow` leave ports to the cluster, a listener may have the
-// address "*:PORT", and a node without a supervisor stores its settings for the next start.
-inline constexpr uint32_t kClusterPortsLevel = 6;
-
 // The top-level fields that a node file sets, by name, each in canonical text format.
 using NodeFields = std::map<std::string, std::string>;
 

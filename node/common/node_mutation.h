@@ -39,6 +39,10 @@ enum class NodeMutation : uint8_t {
   // Found by changes of the policy (tests/sim/partial_failure_policy.cc).
   kNoFencing = 50,          // A node acts on whatever policy it has.
   kControlNotBridged = 51,  // A store-only node never leads the control group.
+  // Found by servers with mixed behaviour (tests/sim/mixed_sim.h).
+  kNoMassFailureWatch = 60,  // Refusals of many recipients begin no pause.
+  kNoRefusalGuard = 61,      // Each refusal of a primary is final.
+  kNoPauseTrials = 62,       // An automatic pause is not tested.
 };
 
 }  // namespace holdfast::node

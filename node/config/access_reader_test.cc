@@ -61,11 +61,8 @@ TEST(AccessReaderTest, WarnsOfACheckOfTrustedClients) {
   EXPECT_EQ(warnings("192.0.2.0/23"), 0U);
 }
 
-TEST(AccessReaderTest, ChecksAreOffByDefaultAndNeedLevel4) {
+TEST(AccessReaderTest, ChecksAreOffByDefault) {
   EXPECT_EQ(ReadPolicy("").settings.inbound_checks, nullptr);
-  constexpr std::string_view kCheck = "inbound_checks { name: 'a' require: VALID_HELO }";
-  EXPECT_FALSE(ReadPolicy(kCheck, {.feature_level = 3}).ok());
-  EXPECT_TRUE(ReadPolicy(kCheck, {.feature_level = 4}).ok());
 }
 
 }  // namespace

@@ -15,8 +15,7 @@ TEST(BlocklistReaderTest, ReadsCodesAndExceptions) {
   const auto read = ReadPolicy(R"(
     blocklists { name: "a" zone: "BL.Test." codes: "127.0.0.2-11" codes: "127.0.1.4" }
     blocklists { name: "b" zone_secret: "b-zone" }
-    blocklist_exceptions: ["192.0.2.0/24", "Abuse@x.test", "@y.test"])",
-                               {.feature_level = 3});
+    blocklist_exceptions: ["192.0.2.0/24", "Abuse@x.test", "@y.test"])");
   ASSERT_TRUE(read.ok());
   const BlocklistSettings& settings = *read.settings.blocklists;
   const auto ip = [](std::string_view text) { return smtp::IpAddress::Parse(text).value(); };
@@ -48,13 +47,11 @@ TEST(BlocklistReaderTest, ReportsMistakes) {
       {R"(name: "a" zone: "bl.test" codes: "127.255.255.254")", "would refuse every client"},
       {R"(name: "a" zone: "a.test" } blocklists { name: "a" zone: "b.test")", "two blocklists"}};
   for (const auto& [fields, words] : mistakes) {
-    const auto read = ReadPolicy(format("blocklists {{ {} }}", fields), {.feature_level = 3});
+    const auto read = ReadPolicy(format("blocklists {{ {} }}", fields));
     ASSERT_EQ(read.problems.size(), 1u) << fields;
     EXPECT_NE(read.problems[0].text.find(words), std::string::npos) << read.problems[0].text;
   }
-  EXPECT_FALSE(ReadPolicy(R"(blocklist_exceptions: "x.test")", {.feature_level = 3}).ok());
-  EXPECT_FALSE(
-      ReadPolicy(R"(blocklists { name: "a" zone: "bl.test" })", {.feature_level = 2}).ok());
+  EXPECT_FALSE(ReadPolicy(R"(blocklist_exceptions: "x.test")").ok());
 }
 
 }  // namespace

@@ -508,21 +508,6 @@ clients { name: "x" networks: "10.0.0.1" senders: "nobody" })")
   EXPECT_NE(halves.find("open relay"), std::string::npos) << halves;
 }
 
-TEST(PolicyTest, AFieldNeedsTheClusterToBeAtItsLevel) {
-  constexpr std::string_view kNew =
-      "own_hosts: 'a.example'\nlimits { connections_per_next_hop_max: 3 }\nnext_hops: []\n"
-      "inbound {}";
-  EXPECT_TRUE(ReadPolicy(kNew).ok()) << "what is in force holds";
-  EXPECT_TRUE(ReadPolicy(kNew, {.feature_level = 2}).ok());
-  EXPECT_EQ(ReadPolicy(kNew, {.feature_level = 1}).ProblemText("f"),
-            "f:2:10: `connections_per_next_hop_max` needs feature level 2: holdfast cluster "
-            "raise-level\n"
-            "f:1:1: `own_hosts` needs feature level 2: holdfast cluster raise-level\n"
-            "f:4:1: `inbound` needs feature level 2: holdfast cluster raise-level\n"
-            "f:3:1: `next_hops` needs feature level 2: holdfast cluster raise-level\n");
-  EXPECT_TRUE(ReadPolicy("limits { message_bytes_max: 4096 }", {.feature_level = 1}).ok());
-}
-
 TEST(PolicyTest, WhatOthersSeeOfUsAreAddressesAndADomain) {
   const auto read = ReadPolicy(
       "outbound { public_addresses: '192.0.2.7' public_addresses: '2001:DB8:0::7'\n"
@@ -536,21 +521,6 @@ TEST(PolicyTest, WhatOthersSeeOfUsAreAddressesAndADomain) {
             "f:1:42: `192.0.2.7` is not a valid domain, such as \"example.com\"\n");
 }
 
-TEST(PolicyTest, OddDotsNeedQuotesAsLongAsOlderBuildsReadThem) {
-  constexpr std::string_view kDots =
-      "postmaster_address: 'a.@x.example'\n"
-      "relay_domains { domain: 'x.example' recipients: 'a' recipients: '.b' }\n"
-      "suppressions { address: 'a..b@docomo.example' }";
-  EXPECT_TRUE(ReadPolicy(kDots, {.feature_level = 2}).ok());
-  EXPECT_EQ(ReadPolicy(kDots, {.feature_level = 1}).ProblemText("f"),
-            "f:1:1: the dots of `a.@x.example` need feature level 2; write '\"a.\"@x.example'\n"
-            "f:2:53: the dots of `.b` need feature level 2; write '\".b\"'\n"
-            "f:3:16: the dots of `a..b@docomo.example` need feature level 2; write "
-            "'\"a..b\"@docomo.example'\n");
-  EXPECT_TRUE(
-      ReadPolicy("suppressions { address: '\"a..b\"@docomo.example' }", {.feature_level = 1}).ok());
-}
-
 TEST(PolicyTest, ReplaysAreRememberedAsLongAsItSays) {
   const auto result = ReadPolicy("replays { remember_for: \"0s\" messages_max: 7 }");
   ASSERT_TRUE(result.ok());
@@ -562,7 +532,6 @@ TEST(PolicyTest, ReplaysAreRememberedAsLongAsItSays) {
 TEST(PolicyTest, SubjectsAreKeptOnlyIfItSaysSo) {
   EXPECT_FALSE(ReadPolicy("").settings.keep_subjects);
   EXPECT_TRUE(ReadPolicy("keep_subjects: true").settings.keep_subjects);
-  EXPECT_FALSE(ReadPolicy("keep_subjects: true", {.feature_level = 1}).ok());
 }
 
 TEST(PolicyTest, WhoLooksAtThePageHasANameAndASecret) {
@@ -573,7 +542,6 @@ TEST(PolicyTest, WhoLooksAtThePageHasANameAndASecret) {
   EXPECT_FALSE(ReadPolicy(text, {.secrets = std::set<std::string>{"other"}}).ok());
   EXPECT_FALSE(ReadPolicy(R"(page_login { user: "ops" })").ok());
   EXPECT_FALSE(ReadPolicy(R"(page_login { user: "o:ps" password_secret: "page" })").ok());
-  EXPECT_FALSE(ReadPolicy(text, {.feature_level = 1}).ok());
 }
 
 TEST(PolicyTest, DestinationsTakeTheGeneralValuesTheyDoNotName) {
@@ -680,6 +648,21 @@ TEST(SampleTest, TheAnnotatedSamplesAreValid) {
   const auto policy_result = ReadPolicy(policy.text, PolicyReadOptions{.beyond_loopback = true});
   EXPECT_EQ(policy_result.ProblemText("policy.textproto"), "");
   EXPECT_EQ(policy_result.settings.relay_domains.size(), 3u);
+}
+
+TEST(PolicyTest, AFieldNeedsTheClusterToBeAtItsLevel) {
+  constexpr std::string_view kNew = "forwarding { domain: 's.test' secret: 's'\nown_domains: [] }";
+  EXPECT_TRUE(ReadPolicy(kNew).ok()) << "what is in force holds";
+  EXPECT_TRUE(ReadPolicy(kNew, {.feature_level = 8}).ok());
+  EXPECT_EQ(ReadPolicy(kNew, {.feature_level = 7}).ProblemText("f"),
+            "f:2:1: `own_domains` needs feature level 8: holdfast cluster raise-level\n");
+}
+
+TEST(PolicyTest, OddDotsNeedNoQuotes) {
+  EXPECT_TRUE(ReadPolicy("postmaster_address: 'a.@x.example'\n"
+                         "relay_domains { domain: 'x.example' recipients: 'a' recipients: '.b' }\n"
+                         "suppressions { address: 'a..b@docomo.example' }")
+                  .ok());
 }
 
 }  // namespace

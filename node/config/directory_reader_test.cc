@@ -56,12 +56,5 @@ TEST(DirectoryReaderTest, AMistakeIsNamed) {
   }
 }
 
-TEST(DirectoryReaderTest, ItNeedsFeatureLevel7) {
-  PolicyReadOptions options;
-  options.feature_level = 6;
-  EXPECT_NE(ReadPolicy(DirectoryText(kDirectoryUsers), options).ProblemText("f").find("level 7"),
-            std::string::npos);
-}
-
 }  // namespace
 }  // namespace holdfast::node

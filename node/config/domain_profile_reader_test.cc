@@ -24,7 +24,7 @@ TEST(DomainProfileReaderTest, AProfileHasItsOwnValuesAndTheTlsOfOutbound) {
   EXPECT_EQ(profiles.at("default").verify, RecipientVerification::kListOrPrimary);
 }
 
-TEST(DomainProfileReaderTest, AProfileCanDescribeItsPrimaryFromLevelFour) {
+TEST(DomainProfileReaderTest, AProfileCanDescribeItsPrimary) {
   const char* const text = R"(recipient_delimiter: "+"
       domain_profiles { name: "p" recipient_delimiter: "" message_bytes_max: 0 smtputf8: false })";
   const auto policy = ReadPolicy(text);
@@ -35,7 +35,6 @@ TEST(DomainProfileReaderTest, AProfileCanDescribeItsPrimaryFromLevelFour) {
   EXPECT_EQ(profiles.at("p").smtputf8, false);
   EXPECT_EQ(profiles.at("backup").recipient_delimiter, "+");
   EXPECT_FALSE(profiles.at("backup").message_bytes_max);
-  EXPECT_FALSE(ReadPolicy(text, {.feature_level = 3}).ok());
   EXPECT_FALSE(ReadPolicy(R"(domain_profiles { name: "p" recipient_delimiter: "a" })").ok());
 }
 
@@ -46,7 +45,6 @@ TEST(DomainProfileReaderTest, InvalidProfilesAreRefused) {
                            R"(domain_profiles { name: "p" verify_sender: "nobody" })"}) {
     EXPECT_FALSE(ReadPolicy(text).ok()) << text;
   }
-  EXPECT_FALSE(ReadPolicy(R"(domain_profiles { name: "p" })", {.feature_level = 2}).ok());
 }
 
 }  // namespace

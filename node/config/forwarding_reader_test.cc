@@ -40,11 +40,5 @@ TEST(ForwardingReaderTest, AMistakeIsNamed) {
   }
 }
 
-TEST(ForwardingReaderTest, ItNeedsFeatureLevel7) {
-  PolicyReadOptions options;
-  options.feature_level = 6;
-  EXPECT_NE(ReadPolicy(kForwarding, options).ProblemText("f").find("level 7"), std::string::npos);
-}
-
 }  // namespace
 }  // namespace holdfast::node

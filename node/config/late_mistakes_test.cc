@@ -37,8 +37,7 @@ TEST(LateMistakesTest, NetworksThatAddUpToEverybodyMakeAnOpenRelay) {
 
 TEST(LateMistakesTest, AnAddressIsANextHopAsItStands) {
   const auto route = [](const std::string& next_hop) {
-    const auto result = ReadPolicy("routes { destination: '*' next_hop: '" + next_hop + "' }",
-                                   {.feature_level = 2});
+    const auto result = ReadPolicy("routes { destination: '*' next_hop: '" + next_hop + "' }");
     EXPECT_TRUE(result.ok()) << result.ProblemText("f");
     const RouteSettings& found = result.settings.routes.at("*");
     EXPECT_EQ(found.kind, NextHopKind::kHost);
@@ -47,11 +46,6 @@ TEST(LateMistakesTest, AnAddressIsANextHopAsItStands) {
   EXPECT_EQ(route("192.0.2.1"), "192.0.2.1:25");
   EXPECT_EQ(route("192.0.2.1:2525"), "192.0.2.1:2525");
   EXPECT_EQ(route("2001:db8::1"), "[2001:db8::1]:25");
-  // Nodes of an older build would look for the MX hosts of a domain of that name.
-  const auto old =
-      ReadPolicy("routes { destination: '*' next_hop: '192.0.2.1:2525' }", {.feature_level = 1});
-  EXPECT_EQ(old.ProblemText("f"),
-            "f:1:27: `192.0.2.1:2525` needs feature level 2; write \"[192.0.2.1]:2525\"\n");
 }
 
 TEST(LateMistakesTest, MailThatIsTriedOnceAloneIsAWarning) {

@@ -9,12 +9,6 @@
 namespace holdfast::node {
 namespace {
 
-ConfigResult<PolicySettings> ReadAtLevel(const std::string& text, uint32_t level = 5) {
-  PolicyReadOptions options;
-  options.feature_level = level;
-  return ReadPolicy(text, options);
-}
-
 std::string RuledEnvelope(const PolicySettings& policy, const RuleClient& client, const char* from,
                           const char* to) {
   const MatchingRules rules(policy, client, MailboxPath(from));
@@ -26,7 +20,7 @@ std::string RuledEnvelope(const PolicySettings& policy, const RuleClient& client
 }
 
 TEST(MailRulesTest, AllRulesSeeTheOriginalAddressesAndTheFirstChangeWins) {
-  const auto read = ReadAtLevel(R"(
+  const auto read = ReadPolicy(R"(
     streams { name: "s" return_domain: "bounces.example" }
     rules { name: "a" senders: ".lan" rewrite_sender: "@corp.example" }
     rules { name: "b" senders: "!corp.example" rewrite_sender: "relay@corp.example" }
@@ -57,7 +51,7 @@ TEST(MailRulesTest, TheFirstRuleForAPlaceDecidesOnEachAddress) {
     rules { name: "c" senders: "lan" rewrite_sender: "@corp"
             rewrite_in: ["envelope_sender", "header_sender"] }
     rules { name: "d" senders: "!far" rewrite_sender: "any@corp" rewrite_in: "From" })";
-  const auto read = ReadAtLevel(text, 6);
+  const auto read = ReadPolicy(text);
   ASSERT_TRUE(read.problems.empty()) << read.problems[0].text;
   const auto edit = [&read](const char* sender, const char* header) {
     const MessageActions actions =
@@ -72,14 +66,13 @@ TEST(MailRulesTest, TheFirstRuleForAPlaceDecidesOnEachAddress) {
             "whole@corp From: =?utf-8?Q?B=C3=BCro?= <b@corp>\r\n");
   EXPECT_EQ(edit("x@old", "From: x@lan\r\nReply-To: x@lan\r\n"),
             "whole@corp From: whole@corp\r\nReply-To: x@corp\r\n");
-  EXPECT_FALSE(ReadAtLevel(text, 5).ok());
   const std::string later = text + "rules { name: 'e' senders: 'x@lan' rewrite_sender: '@e' ";
-  EXPECT_FALSE(ReadAtLevel(later + "rewrite_in: 'Sender' }", 6).ok());
-  EXPECT_TRUE(ReadAtLevel(later + "rewrite_in: ['Sender', 'To'] }", 6).ok());
+  EXPECT_FALSE(ReadPolicy(later + "rewrite_in: 'Sender' }").ok());
+  EXPECT_TRUE(ReadPolicy(later + "rewrite_in: ['Sender', 'To'] }").ok());
 }
 
 TEST(MailRulesTest, AClientOnThisMachineAlsoMatchesLoopback) {
-  const auto read = ReadAtLevel(R"(
+  const auto read = ReadPolicy(R"(
     rules { name: "a" clients: "127.0.0.0/8" copy_to: "loopback@x" }
     rules { name: "b" clients: "192.0.2.0/24" copy_to: "net@x" }
     rules { name: "c" clients: "!::1" copy_to: "remote@x" })");
@@ -116,26 +109,24 @@ TEST(MailRulesTest, AMistakeIsRefusedWithItsLine) {
       {R"(recipients: "a@two.example" redirect_to: "b@one.example")", "redirect loop"}};
   for (const auto& [rule, problem] : mistakes) {
     const char* first = R"(name: "a" recipients: "one.example" redirect_to: "a@two.example")";
-    const auto read =
-        ReadAtLevel(format("\nrules {{ {} }} rules {{ name: 'b' {} }}", first, rule), 6);
+    const auto read = ReadPolicy(format("\nrules {{ {} }} rules {{ name: 'b' {} }}", first, rule));
     ASSERT_FALSE(read.problems.empty()) << rule;
     EXPECT_THAT(read.problems[0].text, testing::HasSubstr(problem));
     EXPECT_EQ(read.problems[0].line, 2);
   }
 }
 
-TEST(MailRulesTest, RulesAndTheNewRoutesNeedLevelFive) {
+TEST(MailRulesTest, AFallbackNeedsAnotherNextHop) {
   for (const char* text : {R"(rules { name: "a" redirect_to: "all@x.example" })",
                            R"(routes { destination: "bob@x.example" })",
                            R"(routes { destination: "*" fallback { next_hop: "[b.example]" } })",
                            R"(notices { report_sender: "<>" })"}) {
-    EXPECT_TRUE(ReadAtLevel(text).problems.empty()) << text;
-    EXPECT_FALSE(ReadAtLevel(text, 4).problems.empty()) << text;
+    EXPECT_TRUE(ReadPolicy(text).problems.empty()) << text;
   }
   for (const char* fallback : {"", R"(next_hop: "[a.example]")"}) {
     const std::string text = format(
         R"(routes {{ destination: "*" next_hop: "[a.example]" fallback {{ {} }} }})", fallback);
-    EXPECT_FALSE(ReadAtLevel(text).problems.empty()) << text;
+    EXPECT_FALSE(ReadPolicy(text).problems.empty()) << text;
   }
 }
 

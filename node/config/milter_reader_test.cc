@@ -52,9 +52,6 @@ TEST(MilterReaderTest, MistakesAreReported) {
     EXPECT_THAT(ReadPolicy(format("milters {{ {} }}", fields)).ProblemText("f"),
                 ::testing::HasSubstr(problem));
   }
-  EXPECT_THAT(
-      ReadPolicy("milters { name: 'a' address: 'unix:/a' }", {.feature_level = 2}).ProblemText("f"),
-      ::testing::HasSubstr("needs feature level 3"));
 }
 
 }  // namespace

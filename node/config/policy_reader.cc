@@ -103,7 +103,6 @@ class PolicyReader {
             "postmaster_address",
             format("`{}` is not a valid email address, such as \"ops@example.com\"", text));
       } else {
-        CheckDots(root_, "postmaster_address", -1, *parsed.path);
         settings_.postmaster_address = parsed.path->mailbox();
       }
     } else if (options_.beyond_loopback) {
@@ -111,16 +110,6 @@ class PolicyReader {
                     "postmaster_address is required when a listener can be reached from outside: "
                     "it receives mail to postmaster and reports of undeliverable bounces");
     }
-  }
-
-  void CheckDots(const ConfigScope& scope, std::string_view field, int index,
-                 const smtp::Path& path) const {
-    const std::string strict = smtp::StrictLocalPart(path.local_part);
-    if (strict == path.local_part || options_.feature_level >= kNewFormsLevel) return;
-    const std::string domain = scope.Text(field, index).substr(path.local_part.size());
-    scope.ProblemAt(field, index,
-                    format("the dots of `{}` need feature level {}; write '{}{}'",
-                           scope.Text(field, index), kNewFormsLevel, strict, domain));
   }
 
   void ReadTrustedNetworks() {
@@ -233,7 +222,6 @@ class PolicyReader {
               format("`{}` is not a valid local part; expected the text before the @", text));
           continue;
         }
-        CheckDots(scope, "recipients", j, *parsed.path);
         if (!relay.recipients) relay.recipients.emplace();
         relay.recipients->insert(smtp::ToLowerAscii(text));
       }
@@ -326,7 +314,7 @@ class PolicyReader {
       route.line = root_.LineOf("routes", i);
       const bool is_address = scope.Text("destination").find('@') != std::string::npos;
       const std::optional<std::string> pattern =
-          is_address ? ReadRoutedAddress(scope, options_) : ReadPattern(scope, "destination", true);
+          is_address ? ReadRoutedAddress(scope) : ReadPattern(scope, "destination", true);
       route.pattern = pattern.value_or("");
       ReadRoute(scope, options_, &route);
       if (!pattern) continue;
@@ -416,7 +404,6 @@ class PolicyReader {
       } else {
         const smtp::PathResult parsed = smtp::ParseMailbox(text, LocalRules());
         if (parsed.path && !parsed.path->domain.empty()) {
-          CheckDots(scope, "address", -1, *parsed.path);
           key = format("{}@{}", smtp::ToLowerAscii(smtp::UnquoteLocalPart(parsed.path->local_part)),
                        parsed.path->domain_key);
         }

@@ -10,19 +10,18 @@
 namespace holdfast::node {
 namespace {
 
-TEST(PoolReaderTest, ReadsPoolsAtLevelThreeOnly) {
+TEST(PoolReaderTest, ReadsPools) {
   const std::string text = R"(
     pools { name: "a"
             addresses { ip: "2001:DB8::1" ehlo_name: "M1.test" warm_up { first_day: 9 } } }
     next_hops { host: ".test" address_message_rate: "5/1m" })";
-  const auto read = ReadPolicy(text, {.feature_level = 3});
+  const auto read = ReadPolicy(text);
   ASSERT_TRUE(read.ok());
   const PoolAddress& address = read.settings.pools->by_name.at("a").addresses.at(0);
   EXPECT_EQ(address.ip.ToString(), "2001:db8::1");
   EXPECT_EQ(address.ehlo_name, "m1.test");
   EXPECT_EQ(address.warm_up.value().first_day, 9u);
   EXPECT_EQ(read.settings.next_hops.at(".test").address_message_rate.value().count, 5u);
-  EXPECT_FALSE(ReadPolicy(text, {.feature_level = 2}).ok());
 }
 
 TEST(PoolReaderTest, NamesEachMistake) {
@@ -39,7 +38,7 @@ TEST(PoolReaderTest, NamesEachMistake) {
       {R"(next_hops { host: ".test" address_message_rate: "5" })", "not a valid rate"},
   };
   for (const auto& [text, expected] : kCases) {
-    const auto read = ReadPolicy(text, {.feature_level = 3});
+    const auto read = ReadPolicy(text);
     ASSERT_EQ(read.problems.size(), 1u) << text;
     EXPECT_NE(read.problems[0].text.find(expected), std::string::npos) << read.problems[0].text;
   }

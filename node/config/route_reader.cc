@@ -14,15 +14,8 @@ namespace {
 
 // "192.0.2.1", "192.0.2.1:2525" or "2001:db8::1": nothing else could be meant.
 void TakeAddress(const ConfigScope& scope, const std::string& text, const SocketAddress& address,
-                 const PolicyReadOptions& options, RouteSettings* route) {
+                 RouteSettings* route) {
   const bool with_port = text != address.ip;
-  if (options.feature_level < kNewFormsLevel) {
-    const std::string port = with_port ? format(":{}", address.port) : "";
-    // Older builds look for its MX hosts, or refuse the policy.
-    scope.Problem("next_hop", format("`{}` needs feature level {}; write \"[{}]{}\"", text,
-                                     kNewFormsLevel, address.ip, port));
-    return;
-  }
   if (with_port && scope.Has("port")) {
     scope.Problem("port", "the port is given twice, here and in next_hop; keep one");
   }
@@ -31,20 +24,12 @@ void TakeAddress(const ConfigScope& scope, const std::string& text, const Socket
   route->port = address.port;
 }
 
-void ReadLmtpNextHop(const ConfigScope& scope, const std::string& text,
-                     const PolicyReadOptions& options, RouteSettings* route) {
-  constexpr uint32_t kLmtpLevel = 3;
+void ReadLmtpNextHop(const ConfigScope& scope, const std::string& text, RouteSettings* route) {
   const absl::StatusOr<PrimaryAddress> store = PrimaryAddress::Parse(text);
   if (!store.ok() || !store->second.empty()) {
     scope.Problem("next_hop", format("`{}` is not a valid LMTP host; expected "
                                      "\"lmtp:[store.example.net]:24\" (TCP only)",
                                      text));
-  } else if (options.feature_level < kLmtpLevel) {
-    scope.Problem(
-        "next_hop",
-        WithRemedy(MakeStatus(absl::StatusCode::kFailedPrecondition,
-                              "LMTP needs feature level {}; upgrade all nodes", kLmtpLevel),
-                   {"cluster raise-level"}, ", then run {}"));
   } else if (scope.Has("port")) {
     scope.Problem("port", "the port of an LMTP host belongs in next_hop: \"lmtp:[host]:24\"");
   } else {
@@ -55,15 +40,15 @@ void ReadLmtpNextHop(const ConfigScope& scope, const std::string& text,
   }
 }
 
-void ReadNextHop(const ConfigScope& scope, const PolicyReadOptions& options, RouteSettings* route) {
+void ReadNextHop(const ConfigScope& scope, RouteSettings* route) {
   const std::string text = scope.Text("next_hop");
   if (smtp::EqualsIgnoreCase(text.substr(0, 5), "lmtp:")) {
-    return ReadLmtpNextHop(scope, text, options, route);
+    return ReadLmtpNextHop(scope, text, route);
   }
   if (smtp::EqualsIgnoreCase(text, "mx")) return;
   if (!text.starts_with('[')) {
     const std::optional<SocketAddress> address = SocketAddress::Parse(text, route->port);
-    if (address && address->port != 0) return TakeAddress(scope, text, *address, options, route);
+    if (address && address->port != 0) return TakeAddress(scope, text, *address, route);
     const std::optional<std::string> key = smtp::DomainKey(text);
     if (!key) {
       scope.Problem("next_hop",
@@ -103,7 +88,7 @@ void ReadRouteFields(const ConfigScope& scope, const PolicyReadOptions& options,
   scope.ReadNumber("port", &route->port, 1, 65535);
   ReadTlsPolicy(scope, &route->tls);
   route->tls_given = scope.Has("tls");
-  if (scope.Has("next_hop")) ReadNextHop(scope, options, route);
+  if (scope.Has("next_hop")) ReadNextHop(scope, route);
   ReadRouteTrust(scope, options, route);
 }
 
@@ -114,9 +99,7 @@ std::optional<std::string> AddressKey(std::string_view text) {
   return address ? std::optional(address->ToString()) : std::nullopt;
 }
 
-std::optional<std::string> ReadRoutedAddress(const ConfigScope& scope,
-                                             const PolicyReadOptions& options) {
-  constexpr uint32_t kLevel = 5;
+std::optional<std::string> ReadRoutedAddress(const ConfigScope& scope) {
   const std::string text = scope.Text("destination");
   std::optional<std::string> key = WrittenDestination(text);
   if (!key) {
@@ -124,13 +107,6 @@ std::optional<std::string> ReadRoutedAddress(const ConfigScope& scope,
                   format("`{}` is not a valid domain or address; expected \"example.com\", or "
                          "\"bob@example.com\" in ASCII and without spaces or slashes",
                          text));
-  } else if (options.feature_level < kLevel) {
-    scope.Problem(
-        "destination",
-        WithRemedy(
-            MakeStatus(absl::StatusCode::kFailedPrecondition,
-                       "a route for one address needs feature level {}; upgrade all nodes", kLevel),
-            {"cluster raise-level"}, ", then run {}"));
   }
   return key;
 }

@@ -11,15 +11,11 @@
 
 namespace holdfast::node {
 
-// From this level on, a policy may have forms that builds of level 1 refuse or misread.
-inline constexpr uint32_t kNewFormsLevel = 2;
-
 // The canonical spelling of an IP address.
 std::optional<std::string> AddressKey(std::string_view text);
 
 // Reads `destination`, which has an "@".
-std::optional<std::string> ReadRoutedAddress(const ConfigScope& scope,
-                                             const PolicyReadOptions& options);
+std::optional<std::string> ReadRoutedAddress(const ConfigScope& scope);
 // Reads all other fields. `route` has its pattern and the defaults.
 void ReadRoute(const ConfigScope& scope, const PolicyReadOptions& options, RouteSettings* route);
 

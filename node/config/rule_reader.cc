@@ -302,7 +302,7 @@ void WarnOfOldImport(const ConfigScope& root, const std::vector<MailRule>& all) 
       .Note(
           ProblemKind::kWarning, "name", -1,
           format("the import of 0.5.0 wrote rules that match only MAIL FROM, whereas Postfix maps "
-                 "each address on its own: {}; at feature level 6, import again or add "
+                 "each address on its own: {}; import again or add "
                  "rewrite_in. To keep a rule as it is, rename it",
                  fmt::join(NamesOf(old), ", ")));
 }

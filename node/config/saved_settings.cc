@@ -123,12 +123,6 @@ absl::Status UpdateServicesCopy(const std::string& config_file, const std::strin
   return status;
 }
 
-bool HasDualStackListener(const std::string& services) {
-  NodeFields fields = ServiceFieldsOf(services);
-  return std::ranges::any_of(ServiceAddressesIn(fields["listeners"] + fields["acme_addresses"]),
-                             [](const SocketAddress& one) { return one.ip == kDualStackIp; });
-}
-
 std::vector<ServiceOverride> OverridesOf(const std::string& node_file,
                                          const admin::MemberSettings& settings) {
   if (!settings.has_services()) return {};

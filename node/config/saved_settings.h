@@ -37,9 +37,6 @@ absl::Status CreateServicesCopy(const std::string& config_file, const std::strin
 // In place, because the node may not write to the directory. Does nothing without a copy.
 absl::Status UpdateServicesCopy(const std::string& config_file, const std::string& fields);
 
-// Whether a listener or an ACME address is "*:PORT", which needs kClusterPortsLevel.
-bool HasDualStackListener(const std::string& services);
-
 // A field of a node file that wins against a different one of the cluster's services.
 struct ServiceOverride {
   std::string field;

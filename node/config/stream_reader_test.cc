@@ -35,15 +35,13 @@ TEST(StreamReaderTest, InvalidStreamsAreRefused) {
         R"(streams { name: "s" unsubscribe_url: "https://example.com/?a" })"}) {
     EXPECT_FALSE(ReadPolicy(text).ok()) << text;
   }
-  EXPECT_FALSE(ReadPolicy(R"(streams { name: "s" })", {.feature_level = 2}).ok());
 }
 
-TEST(StreamReaderTest, TrackingNeedsAPublicUrlAndFeatureLevelSix) {
+TEST(StreamReaderTest, TrackingNeedsAPublicUrl) {
   EXPECT_FALSE(ReadPolicy("streams { name: 'a' allow_tracking: true }").ok());
   const std::string text =
       "streams { name: 'a' allow_tracking: true unsubscribe_url: 'https://a.example' }";
-  EXPECT_FALSE(ReadPolicy(text, {.feature_level = 5}).ok());
-  const auto policy = ReadPolicy(text, {.feature_level = 6});
+  const auto policy = ReadPolicy(text);
   ASSERT_TRUE(policy.ok());
   EXPECT_TRUE(FindStream(policy.settings, "a")->allow_tracking);
   EXPECT_FALSE(FindStream(policy.settings, kBulkStream)->allow_tracking);

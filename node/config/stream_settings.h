@@ -19,7 +19,7 @@
 namespace holdfast::node {
 
 inline constexpr std::string_view kBulkStream = "bulk";
-// From feature level 4 on, the transactional stream of HTTP messages that are in no other. It has
+// The transactional stream of HTTP messages that are in no other. It has
 // no settings, and a policy cannot use its name.
 inline constexpr std::string_view kApiStream = "*api";
 

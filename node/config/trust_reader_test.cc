@@ -97,15 +97,14 @@ TEST(TrustReaderTest, AnExceptionHasAnEndAndIsNoneAfterIt) {
   EXPECT_TRUE(ReadPolicy("tls_exceptions { " + ended + " }", {.in_force = true}).ok());
 }
 
-TEST(TrustReaderTest, TheUserNameMayComeFromASecretFromLevel6On) {
-  const auto read = [](const std::string& login, uint32_t level = 6) {
+TEST(TrustReaderTest, TheUserNameMayComeFromASecret) {
+  const auto read = [](const std::string& login) {
     return ReadPolicy("routes { destination: '*' next_hop: '[smtp.test]' login { " + login + " } }",
-                      {.feature_level = level, .secrets = std::set<std::string>{"t"}});
+                      {.secrets = std::set<std::string>{"t"}});
   };
   const std::string good = "user_secret: 't' password_secret: 't'";
   ASSERT_TRUE(read(good).ok());
   EXPECT_EQ(read(good).settings.routes.at("*").login->user_secret, "t");
-  EXPECT_FALSE(read(good, 5).ok());
   for (const auto& [text, part] : std::vector<std::pair<std::string, std::string>>{
            {good + " user: 'u'", "cannot be combined"},
            {"password_secret: 't'", "user is required"},

@@ -243,10 +243,7 @@ groups:
           runbook_url: file:///usr/share/doc/holdfast/docs/guides/public-certificates.md#an-order-fails
 
       - alert: HoldfastCertificateEnds
-        # Nodes before 0.4.0 export no threshold.
-        expr: >-
-          min by (job, use) (holdfast_certificate_days_left
-          < (holdfast_certificate_warning_days or holdfast_certificate_days_left * 0 + 14))
+        expr: min by (job, use) (holdfast_certificate_days_left < holdfast_certificate_warning_days)
         labels:
           severity: '{{ if lt $value 3.0 }}critical{{ else }}warning{{ end }}'
         annotations:

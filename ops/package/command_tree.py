@@ -13,22 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 TEXT_COLUMN = 30  # Where CLI11 begins the texts of a list.
 SECTION = re.compile(r"(Positionals|Options|Subcommands|Commands for [\w ]+):")
 # The layout of ops/cli/core/help_format.h.
-PLAIN_LABEL = re.compile(r"(?P<names>\S+)(?: (?:(?P<value>[A-Z_]+|HOST:PORT|ID=HOST)|(?P<choices>\S+\|\S+)))?")
-# CLI11's own layout, which releases up to 0.3.0 use.
-LABEL = re.compile(r"""
-    (?P<names>\S+)
-    (?:\ (?P<value>(?!REQUIRED)[A-Z][A-Z_]*(?:,\.\.\.)?)
-        (?P<checks>(?::(?:\{[^}]*\}|[A-Z]+(?:(?:\ in)?\ \[[^]]*\])?))*))?
-    (?:=(?P<default>.+?))?
-    (?P<many>\ \.\.\.)?
-    (?P<required>\ REQUIRED)?
-    (?:\ \(Env:(?P<variable>\w+)\))?
-    (?:\ Needs:(?P<needs>(?:\ (?!Excludes:)\S+)+))?
-    (?:\ Excludes:(?P<excludes>(?:\ \S+)+))?""", re.X)
-CHOICES = re.compile(r"\{([^}]*)\}")
-RANGE = re.compile(r"in \[(\S+) - (\S+)\]")
-# The end of a range that only says how a number is stored.
-NO_BOUND = "18446744073709551615"
+LABEL = re.compile(r"(?P<names>\S+)(?: (?:(?P<value>[A-Z_]+|HOST:PORT|ID=HOST)|(?P<choices>\S+\|\S+)))?")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -68,41 +53,16 @@ class Command:
                 yield dataclasses.replace(command, path=(*command.path[:-1], alias))
 
 
-def read_plain_label(label: re.Match[str], text: str) -> Option:
+def read_label(written: str, text: str) -> Option:
+    label = LABEL.fullmatch(written)
+    if not label or not text:
+        raise ValueError(f"no option with a text, or written in a new way: {written!r} {text!r}")
     text, _, notes = text.partition("  [")
     is_word = not label["names"].startswith("-")
     value = label["value"] or (label["names"] if is_word else "NAME" if label["choices"] else "")
     return Option(tuple(label["names"].split(",")), value,
                   tuple(label["choices"].split("|")) if label["choices"] else (),
                   tuple(note[0].upper() + note[1:] for note in notes.removesuffix("]").split("; ") if note), text)
-
-
-def read_label(label: str, text: str) -> Option:
-    if text and (plain := PLAIN_LABEL.fullmatch(label)):
-        return read_plain_label(plain, text)
-    found = LABEL.fullmatch(label)
-    if not found or not text:
-        raise ValueError(f"no option with a text, or written in a new way: {label!r} {text!r}")
-    checks = found["checks"] or ""
-    choices = CHOICES.search(checks)
-    bounds = RANGE.search(checks)
-    notes = []
-    if found["many"]:
-        notes.append("May be repeated")
-    if found["required"]:
-        notes.append("Required")
-    if bounds:
-        notes.append(f"At least {bounds[1]}" if bounds[2] == NO_BOUND else f"{bounds[1]} to {bounds[2]}")
-    if found["default"]:
-        notes.append(f"Default: {found['default']}")
-    if found["variable"]:
-        notes.append(f"Or in the variable {found['variable']}")
-    # CLI11 has them in another order in each build.
-    for name, word in (("needs", "Only with"), ("excludes", "Not with")):
-        if found[name]:
-            notes.append(f"{word} {', '.join(sorted(found[name].split()))}")
-    return Option(tuple(found["names"].split(",")), found["value"] or "",
-                  tuple(choices[1].split(",")) if choices else (), tuple(notes), text)
 
 
 def read_items(lines: Sequence[str]) -> list[tuple[str, str]]:

@@ -21,10 +21,9 @@ Usage: relay [OPTIONS] SUBCOMMAND
 
 Options:
   -h,--help                   Print this help message and exit
-  --key TEXT Needs: --port --address
-                              PEM of its key
-  --output TEXT:{table,json}=table (Env:RELAY_OUTPUT)
-                              for people or for programs
+  --key,--key-of-the-client TEXT
+                              PEM of its key  [only with --address, --port]
+  --output table|json         for people or for programs  [default: table; or in the variable RELAY_OUTPUT]
 
 Subcommands:
   mail                        The messages that wait
@@ -52,14 +51,12 @@ All of them
 Usage: relay mail list [OPTIONS] [ID...]
 
 Positionals:
-  ID TEXT ...                 queue ids; `-` for all
+  ID                          queue ids; `-` for all  [may be repeated]
 
 Options:
   -h,--help                   Print this help message and exit
-  --state TEXT:{active,held} REQUIRED
-                              active or held
-  --rows UINT:UINT in [1 - 100]=50
-                              at most
+  --state active|held         active or held  [required]
+  --rows NUMBER               at most  [1 to 100; default: 50]
 """,
 }
 
@@ -81,16 +78,6 @@ def help_becomes_values() -> None:
     mail_list = RELAY.commands[0].commands[0]
     expect_equal([option.notes for option in (*mail_list.words, *mail_list.options)],
                  [("May be repeated",), (), ("Required",), ("1 to 100", "Default: 50")], "notes")
-
-
-def labels_are_read_in_each_form() -> None:
-    for label, value, notes in (
-            ("--reason TEXT=it grows REQUIRED", "TEXT", ("Required", "Default: it grows")),
-            ("--size UINT:SIZE [b, kb(=1024b), ...]", "UINT", ()),
-            ("--types TYPE,... ...", "TYPE,...", ("May be repeated",)),
-            ("--wait TEXT=30 s (Env:RELAY_WAIT)", "TEXT", ("Default: 30 s", "Or in the variable RELAY_WAIT"))):
-        option = command_tree.read_label(label, "a text")
-        expect_equal((option.value, option.notes), (value, notes), label)
 
 
 def the_plain_layout_is_read() -> None:
@@ -188,7 +175,7 @@ def each_field_of_our_files_is_explained() -> None:
 
 def main() -> int:
     counter = cases.from_arguments(__doc__)
-    for function in (help_becomes_values, labels_are_read_in_each_form, what_explains_nothing_is_an_error,
+    for function in (help_becomes_values, what_explains_nothing_is_an_error,
                      a_page_has_each_verb_once_and_examples_as_they_stand, bash_offers_verbs_options_and_their_values,
                      the_plain_layout_is_read,
                      fish_offers_the_same, zsh_offers_the_same, each_field_of_our_files_is_explained):

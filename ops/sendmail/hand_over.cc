@@ -234,20 +234,4 @@ HandedOver HandOver(const SubmitTarget& target, const Offered& offered, const Ha
   return std::move(talk.result);
 }
 
-int ConnectToNode(const SubmitTarget& target, int seconds) {
-  for (const NodeAddress& node : target.nodes) {
-    const AddressesOf found(node);
-    for (const addrinfo* each = found.first; each != nullptr; each = each->ai_next) {
-      const int made = socket(each->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-      if (made < 0) continue;
-      // On Linux this timeout also applies to connect().
-      const timeval time{seconds, 0};
-      setsockopt(made, SOL_SOCKET, SO_SNDTIMEO, &time, sizeof time);
-      if (connect(made, each->ai_addr, each->ai_addrlen) == 0) return made;
-      close(made);
-    }
-  }
-  return -1;
-}
-
 }  // namespace holdfast::sendmail

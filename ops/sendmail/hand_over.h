@@ -50,7 +50,4 @@ struct HandedOver {
 HandedOver HandOver(const SubmitTarget& target, const Offered& offered, const HandOverTimes& times,
                     const std::function<void(const HandedOver&)>& settle);
 
-// A TCP connection to the first reachable node, or -1.
-int ConnectToNode(const SubmitTarget& target, int seconds);
-
 }  // namespace holdfast::sendmail

@@ -256,11 +256,7 @@ int ListWaiting() {
              access(socket.substr(0, socket.rfind('/')).c_str(), F_OK) == 0) {
     incomplete = "no node is running at " + socket + "; on another node, run: holdfast queue list";
   }
-  if (spool == Listed::kPart) {
-    incomplete = geteuid() == 0
-                     ? "the spooler is outdated; run: systemctl restart holdfast-sendmail"
-                     : "only root can list all mail; run: sudo mailq";
-  }
+  if (spool == Listed::kPart) incomplete = "only root can list all mail; run: sudo mailq";
   std::fputs(incomplete.empty() ? listing.Total().c_str()
                                 : ("The list is incomplete: " + incomplete + "\n").c_str(),
              stdout);

@@ -46,23 +46,6 @@ bool SpoolConnection::Send(Tag tag, std::string_view value) {
   return SendAll({head.data(), head.size()}) && SendAll(value);
 }
 
-bool SpoolConnection::SendDescriptor(int descriptor) {
-  auto head = HeadOf(Tag::kConnection, 0);
-  iovec bytes{head.data(), head.size()};
-  alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int))> control{};
-  msghdr message{};
-  message.msg_iov = &bytes;
-  message.msg_iovlen = 1;
-  message.msg_control = control.data();
-  message.msg_controllen = control.size();
-  cmsghdr* const rights = CMSG_FIRSTHDR(&message);
-  rights->cmsg_level = SOL_SOCKET;
-  rights->cmsg_type = SCM_RIGHTS;
-  rights->cmsg_len = CMSG_LEN(sizeof(int));
-  std::memcpy(CMSG_DATA(rights), &descriptor, sizeof descriptor);
-  return sendmsg(socket_, &message, MSG_NOSIGNAL) == static_cast<ssize_t>(head.size());
-}
-
 size_t SpoolConnection::ReadSome(char* into, size_t size) {
   while (true) {
     const ssize_t got = recv(socket_, into, size, 0);

@@ -36,16 +36,14 @@ enum class Tag : char {
   kVerp = 'v',                 // The two delimiters.
   kMailBack = 'b',             // A refusal is also mailed to the sender.
   kText = 't',
-  kList = 'l',        // Lists the caller's spooled mail; for root, all of it.
-  kConnect = 'c',     // A connection to the node, for `sendmail -bs` of 0.2.0 in a container.
-  kDone = 'e',        // An exit code of sysexits.h, a space, and a message for the caller.
-  kConnection = 'n',  // A descriptor comes with it.
+  kList = 'l',  // Lists the caller's spooled mail; for root, all of it.
+  kDone = 'e',  // An exit code of sysexits.h, a space, and a message for the caller.
 };
 
 // What the answer to kList covers. It stands in place of the exit code, before the entries in the
 // format of mailq_format.h.
 enum class Listed {
-  kPart = 0,  // The caller's own mail. A spooler of 0.6.0 always answers this.
+  kPart = 0,  // The caller's own mail.
   kSpool = 1,
   kSpoolOfRemoteRelay = 2,  // All of it, and the settings name the nodes.
 };
@@ -64,8 +62,6 @@ class SpoolConnection {
   SpoolConnection& operator=(const SpoolConnection&) = delete;
 
   bool Send(Tag tag, std::string_view value);
-  // kConnection. The caller keeps its own descriptor.
-  bool SendDescriptor(int descriptor);
 
   std::optional<FieldHead> ReadHead();
   // Reads the value that follows `head`. Fails if it is longer than `bytes_max`.

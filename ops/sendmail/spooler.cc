@@ -224,13 +224,6 @@ void Spooler::Attend(uint32_t uid, int socket) {
     const std::optional<std::string> value = connection.ReadValue(*head, kAddressBytesMax);
     if (!value || HasControls(*value)) return;
     if (head->tag == Tag::kList) return Answer(connection, List(uid));
-    if (head->tag == Tag::kConnect) {
-      const int node = ConnectToNode(target_, options_.first_attempt.connect_seconds);
-      if (node < 0) return;
-      (void)connection.SendDescriptor(node);
-      close(node);
-      return;
-    }
     if (!TakeField(head->tag, *value, last_recipient, request)) return;
   }
 }

@@ -6,7 +6,6 @@
 // context: the index, term and checksum of an entry that the sender knows to be committed. The
 // receiver compares it with its own committed entries before the core sees the message. Only
 // committed entries are compared, so late messages and deposed leaders cannot cause a finding.
-// Releases up to 0.3.0 ignore stamps and send none.
 //
 // The host exchanges no Raft messages with a divergent peer, in any group.
 // Threads:  owned by the raft context.

@@ -1,7 +1,7 @@
 // raft/transport/error_detail.h
 // An error of PeerHandler::OnHello() or OnCall() may carry bytes for the caller, so that the caller
 // need not read the error's text. Transport::Call() passes them on if the peer's identity is
-// verified. Releases up to 0.6.0 neither send nor read them.
+// verified.
 // Threads: pure. Limits: as for the host's part of a hello.
 #pragma once
 

@@ -28,9 +28,6 @@ void FrameServer::Take(int fd) {
     MutexLock lock(mutex_);
     done = TakeDone();
     if (stopped_ || served_.size() >= options_.server_threads_max || !Begin(fd)) {
-      // Without any answer, the peer would conclude that this node does not support frames.
-      const std::string_view preamble = Preamble(!options_.plain_text_on_loopback);
-      (void)send(fd, preamble.data(), preamble.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
       close(fd);
     }
   }

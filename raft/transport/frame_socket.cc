@@ -193,10 +193,10 @@ absl::Status FrameSocket::Connect(const HostAndPort& to, SSL_CTX* tls) {
   while (filled_ < kPreambleBytes) {
     if (ReadMore().ok()) continue;
     if (cancelled_) return absl::CancelledError("cancelled");
-    return absl::UnimplementedError("the peer does not support the frame protocol");
+    return absl::UnavailableError("the peer closed the connection before it answered");
   }
   if (std::string_view(in_).substr(0, kPreambleBytes) != preamble) {
-    return absl::UnimplementedError("the peer does not support the frame protocol");
+    return absl::UnavailableError("the address is not the peer port of a node");
   }
   taken_ = kPreambleBytes;
   return BeginTls(tls, /*as_server=*/false);

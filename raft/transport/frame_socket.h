@@ -4,11 +4,9 @@
 // calls per frame.
 //
 // The client first sends a preamble of kPreambleBytes bytes that differs from TLS and HTTP/2, so
-// that all can share one port (shared_port.h). The server echoes it; a server of release 0.1.0
-// closes the connection instead.
+// that all can share one port (shared_port.h). The server echoes it.
 // Threads:  Connect() to Receive() from one at a time, Cancel() from any.
-// Errors:   kUnavailable, for whatever reason the connection can't be used; Connect() also
-//           kUnimplemented.
+// Errors:   kUnavailable, for whatever reason the connection can't be used.
 // Limits:   a frame that the peer sends is at most `frame_bytes_max` long; memory is that of the
 //           largest frame under way.
 #pragma once

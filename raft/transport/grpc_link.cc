@@ -8,7 +8,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "raft/transport/frame_stream.h"
-#include "raft/transport/grpc_stream.h"
 
 namespace holdfast::raft {
 namespace {
@@ -291,14 +290,7 @@ absl::Status GrpcLink::Open(Connection& connection) {
   peer::Packet hello;
   *hello.mutable_hello() =
       MakeHello(options, peer_.node, kind_, environment_.handler.Hello(peer_.node));
-  const absl::Status opened = OpenBy(
-      std::make_unique<FrameStream>(options, environment_.tls, peer_.address), hello, connection);
-  if (!absl::IsUnimplemented(opened)) return opened;
-  return OpenBy(std::make_unique<GrpcOutgoing>(options, environment_.credentials, peer_.address),
-                hello, connection);
-}
-
-absl::Status GrpcLink::OpenBy(Connection fresh, const peer::Packet& hello, Connection& connection) {
+  Connection fresh = std::make_unique<FrameStream>(options, environment_.tls, peer_.address);
   {
     MutexLock lock(mutex_);
     if (stopping_) return absl::CancelledError("stopped");
@@ -310,7 +302,7 @@ absl::Status GrpcLink::OpenBy(Connection fresh, const peer::Packet& hello, Conne
                                                     [&stream] { stream.Cancel(); });
   const absl::Status opened = stream.Open(hello);
   if (guard.Disarm()) return EndOf(stream, absl::DeadlineExceededError("no connection in time"));
-  if (opened.ok() || absl::IsUnimplemented(opened)) return opened;
+  if (opened.ok()) return opened;
   return EndOf(stream, opened);
 }
 

@@ -78,9 +78,7 @@ class GrpcLink {
   void Run();
   // One connection, from the first try to its end; why it ended.
   absl::Status RunOnce(Connection& connection);
-  // In frames, or by gRPC where the peer knows no other way.
   absl::Status Open(Connection& connection);
-  absl::Status OpenBy(Connection fresh, const peer::Packet& hello, Connection& connection);
   // Reads the peer's hello and checks it.
   absl::Status Greet(OutgoingStream& stream);
   absl::Status CheckGreeting(const OutgoingStream& stream, const peer::Packet& packet);

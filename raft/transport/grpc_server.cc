@@ -12,7 +12,6 @@
 #include "base/mutex.h"
 #include "proto/peer.grpc.pb.h"
 #include "raft/transport/grpc_served_calls.h"
-#include "raft/transport/grpc_stream.h"
 #include "raft/transport/peer_address.h"
 #include "raft/transport/peer_codec.h"
 
@@ -29,18 +28,9 @@ int Milliseconds(absl::Duration duration) {
 
 class GrpcServer::Service final : public peer::Peer::WithCallbackMethod_Call<peer::Peer::Service> {
  public:
-  Service(const GrpcTransportOptions& options, PeerHandler& handler, Watchdog& watchdog,
-          IncomingStreams& streams)
-      : options_(options),
-        handler_(handler),
-        watchdog_(watchdog),
-        streams_(streams),
-        calls_(options, handler) {}
+  Service(const GrpcTransportOptions& options, PeerHandler& handler, Watchdog& watchdog)
+      : options_(options), handler_(handler), watchdog_(watchdog), calls_(options, handler) {}
 
-  grpc::Status Talk(grpc::ServerContext* context, GrpcIncoming::Stream* stream) override {
-    GrpcIncoming incoming(*context, *stream, options_.plain_text_on_loopback);
-    return ToGrpc(streams_.Serve(incoming));
-  }
   grpc::Status Fetch(grpc::ServerContext* context, const peer::FetchRequest* request,
                      grpc::ServerWriter<peer::FetchPiece>* writer) override;
   grpc::ServerUnaryReactor* Call(grpc::CallbackServerContext* context,
@@ -68,7 +58,6 @@ class GrpcServer::Service final : public peer::Peer::WithCallbackMethod_Call<pee
   const GrpcTransportOptions& options_;
   PeerHandler& handler_;
   Watchdog& watchdog_;
-  IncomingStreams& streams_;
   Mutex mutex_;
   std::map<NodeId, uint32_t> fetches_ ABSL_GUARDED_BY(mutex_);
   ServedCalls calls_;
@@ -178,7 +167,7 @@ grpc::ServerUnaryReactor* GrpcServer::Service::Call(grpc::CallbackServerContext*
 GrpcServer::GrpcServer(const GrpcTransportOptions& options, FrameTls& tls, PeerHandler& handler,
                        Watchdog& watchdog, std::function<void(NodeId)> came)
     : streams_(options, handler, watchdog, std::move(came)),
-      service_(std::make_unique<Service>(options, handler, watchdog, streams_)),
+      service_(std::make_unique<Service>(options, handler, watchdog)),
       frames_(options, tls, streams_, watchdog) {}
 GrpcServer::~GrpcServer() { Stop(); }
 

@@ -1,7 +1,7 @@
 // raft/transport/grpc_server.h
-// GrpcServer serves everything that peers want of this node, on one port: streams of frames, gRPC's
-// streams of nodes of 0.1.0, fetches and calls. It checks who they are, decodes, and gives messages
-// to the handler. Private to raft/transport.
+// GrpcServer serves everything that peers want of this node, on one port: streams of frames,
+// fetches and calls. It checks who they are, decodes, and gives messages to the handler.
+// Private to raft/transport.
 // Threads:  one for each stream and fetch, on which the handler is called, and a few for all calls.
 // Lifetime: what Start() takes outlives it.
 #pragma once

@@ -1,6 +1,6 @@
 // raft/transport/peer_stream.h
 // A stream of packets between two nodes: the client sends its hello, reads the server's, and then
-// sends frames. gRPC and FrameSocket implement it; links and the server use only this interface.
+// sends frames. FrameStream implements it; links and the server use only this interface.
 // Private to raft/transport.
 // Threads: Read(), Write() and what a subclass adds from one at a time; Cancel() and the rest from
 //          any.
@@ -37,8 +37,7 @@ class PeerStream {
 // The client side of a stream.
 class OutgoingStream : public PeerStream {
  public:
-  // Connects and sends `hello`. kUnimplemented: the peer's release does not support this type of
-  // stream.
+  // Connects and sends `hello`.
   virtual absl::Status Open(const peer::Packet& hello) = 0;
   // Whether WriteAtOnce(), a non-blocking Write(), is supported. If WriteAtOnce() returns false,
   // Finish() must be called next; it blocks, and returns the same as Write().

@@ -242,7 +242,7 @@ TEST(TemplateTest, Version2HasFixedInstructions) {
       "{{#each l}}{{#if @last}}{{@root.unsubscribe_url}}{{else with "
       "../l}}{{length}}{{/if}}{{/each}}");
   const MessageTemplate compiled = MessageTemplate::Compile(draft, {}).value();
-  EXPECT_TRUE(compiled.uses_handlebars() && compiled.uses_unsubscribe_url());
+  EXPECT_TRUE(compiled.uses_unsubscribe_url());
   EXPECT_EQ(compiled.Serialize()[3], 2);
   const Program program = CompileMustache(draft.text, {}).value();
   std::string listing;

@@ -597,7 +597,6 @@ absl::StatusOr<std::string> MessageTemplate::RenderFields(
 
 const std::string& MessageTemplate::from_address() const { return compiled_->from_address; }
 bool MessageTemplate::uses_unsubscribe_url() const { return compiled_->uses_unsubscribe_url; }
-bool MessageTemplate::uses_handlebars() const { return compiled_->uses_handlebars; }
 uint64_t MessageTemplate::estimated_bytes() const { return compiled_->estimated_bytes; }
 
 uint64_t MessageTemplate::memory_bytes() const {

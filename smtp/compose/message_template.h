@@ -98,8 +98,6 @@ class MessageTemplate {
   const std::string& from_address() const;
   // Whether a text refers to `unsubscribe_url`.
   bool uses_unsubscribe_url() const;
-  // Whether a text is Handlebars, which releases before feature level 4 cannot render.
-  bool uses_handlebars() const;
   // Whether the draft has a header field of this name, in any letter case.
   bool HasField(std::string_view name) const;
   // The approximate size of a rendered message, and of this object.

@@ -685,7 +685,6 @@ TEST_F(CliTest, ARaiseThatIsNotDoneInTimeSaysHowFarItIs) {
   Ran ran = Run({"cluster", "raise-level", "--to", "9", "--reason", "x"});
   EXPECT_EQ(ran.code, 1);
   EXPECT_TRUE(ran.out.starts_with("the cluster is now at feature level 9 (previously 1)\n"));
-  EXPECT_NE(ran.out.find("failed mail is kept for 7 days"), std::string::npos);
   EXPECT_EQ(ran.err,
             "holdfast: timed out: 5 of 12 queue groups are at the new level. The change continues "
             "in the background; see `holdfast cluster status`\n");

@@ -1,4 +1,4 @@
-// `queue list --format postfix` against a service that, like 0.6.0, lists no pending recipients.
+// `queue list --format postfix` against a service that lists no pending recipients.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -13,7 +13,7 @@
 namespace holdfast {
 namespace {
 
-TEST(QueueMailqTest, HasTheRecipientsOfAnOlderNodeAndNoTotalOfASelection) {
+TEST(QueueMailqTest, HasOmittedRecipientsAndNoTotalOfASelection) {
   std::string directory = "/tmp/holdfast-cliXXXXXX";
   ASSERT_NE(mkdtemp(directory.data()), nullptr);
   node::AdminSettings settings;

@@ -12,8 +12,6 @@
 namespace holdfast {
 namespace {
 
-constexpr uint32_t kLevel = 3;
-
 // Omits problems about files that exist only on a real machine.
 std::string ProblemsOf(const node::ConfigResult<node::NodeSettings>& node) {
   std::vector<node::ConfigProblem> rest = node.problems;
@@ -37,8 +35,7 @@ void ExpectBothRead(const cli::SetupAnswers& answers) {
   const auto node = node::ReadNodeConfig(cli::Signed(cli::NodeFileText(answers)), {});
   EXPECT_EQ(ProblemsOf(node), "");
   EXPECT_EQ(node::ProblemLines(node.warnings, "node"), "");
-  const auto policy =
-      node::ReadPolicy(cli::Signed(cli::PolicyText(answers)), {.feature_level = kLevel});
+  const auto policy = node::ReadPolicy(cli::Signed(cli::PolicyText(answers)));
   EXPECT_EQ(policy.ProblemText("policy"), "");
   EXPECT_EQ(node::ProblemLines(policy.warnings, "policy"), "");
   EXPECT_TRUE(policy.settings.root_to_postmaster);

@@ -50,16 +50,14 @@ class Site:
     def files(self) -> pathlib.Path:
         return self.folder / sample.FILES
 
-    def options(self, level: int = 2, **more: typing.Any) -> harness.NodeOptions:
-        """For programs that support at least that feature level."""
+    def options(self, **more: typing.Any) -> harness.NodeOptions:
         options = harness.NodeOptions(node_extra=f'resolver {{ forwarders: "127.0.0.1:{self.dns_port}" }}\n',
                                       steady_leaders=False, **more)
-        if level >= 2:
-            options.listener_extra = "roles: MX roles: SUBMISSION"
-            options.environment = {"SSL_CERT_FILE": str(self.folder / "cert.pem")}
-            options.node_extra += (
-                f'tls {{ certificate_file: "{self.folder}/cert.pem" key_file: "{self.folder}/key.pem" }}\n'
-                f'secrets_key_file: "{self.files / SECRETS_KEY}"\n')
+        options.listener_extra = "roles: MX roles: SUBMISSION"
+        options.environment = {"SSL_CERT_FILE": str(self.folder / "cert.pem")}
+        options.node_extra += (
+            f'tls {{ certificate_file: "{self.folder}/cert.pem" key_file: "{self.folder}/key.pem" }}\n'
+            f'secrets_key_file: "{self.files / SECRETS_KEY}"\n')
         return options
 
     def publish(self, records: dict[str, str]) -> None:

@@ -49,7 +49,7 @@ def commands(program):
         yield f"command {' '.join(command.path)}", items
 
 
-def exit_codes(node, level):
+def exit_codes(node):
     """Stops the node."""
     def daemon(config):
         return subprocess.run([harness.find_binary(DAEMON), "--config", str(config), "--check"], capture_output=True,
@@ -60,10 +60,9 @@ def exit_codes(node, level):
 
     yield "exit holdfast", [f"done={cli('queue', 'list')}", f"failed={cli('policy', 'show', '--version', '99')}",
                             f"usage={cli('--no-such-flag')}"]
-    if level >= 6:
-        other = node.directory / "other.textproto"
-        other.write_text('postmaster_address: "other@example.com"\n')
-        yield "exit holdfast", [f"differs={cli('policy', 'diff', str(other), '--exit-code')}"]
+    other = node.directory / "other.textproto"
+    other.write_text('postmaster_address: "other@example.com"\n')
+    yield "exit holdfast", [f"differs={cli('policy', 'diff', str(other), '--exit-code')}"]
     yield "exit holdfastd", [f"stopped={node.terminate()}", f"valid={daemon(node.config)}",
                              f"invalid={daemon(node.log)}"]
     yield "exit holdfast", [f"unreachable={cli('queue', 'list')}"]
@@ -157,35 +156,23 @@ def events_of_page(page):
     yield MAIL_EVENTS, re.findall(r"^\| `(\w+)`", shared, re.M)
 
 
-def events_of_sources(root):
-    """For releases before 0.3.0, which have no page."""
-    sources = {str(path): path.read_text() for module in ("base", "node", "ops", "queue", "raft", "smtp")
-               for path in (root / module).rglob("*")
-               if path.suffix in (".cc", ".h") and not path.stem.endswith("_test") and path.stem != "log"}
-    for name, event in log_events.scan(sources).items():
-        yield f"event {name}", event.fields
-    [shared] = root.glob("node/*/events.cc")
-    yield MAIL_EVENTS, re.findall(r'fields(?:, |\.emplace_back\()"(\w+)"', shared.read_text())
-
-
 def pairs(lines):
     """{(subject, item)}. The empty item stands for the subject itself."""
     return {(subject, item) for subject, items in lines for item in ("", *items)}
 
 
-def collect(root, level):
+def collect(root):
     """The interfaces of the sources in `root` and of their programs, which HOLDFAST_BIN names."""
     page, port = root / log_events.PAGE, harness.free_port()
     lines = [*commands(CLI), *commands(DAEMON), *protos(root), *names_in_files(root),
-             *(events_of_page(page) if page.exists() else events_of_sources(root))]
+             *events_of_page(page)]
     extra = f'resolver {{ forwarders: "127.0.0.1:{sample.CLOSED_PORT}" }}\n'
-    extra += f'api {{ address: "127.0.0.1:{port}" }}\n' if level >= 3 else ""
+    extra += f'api {{ address: "127.0.0.1:{port}" }}\n'
     with harness.Node(harness.NodeOptions(node_extra=extra)) as node:
         node.start()
-        if level >= 3:
-            lines += api_routes(port)
+        lines += api_routes(port)
         lines.append(("http GET", [path for path in HTTP_PATHS if node.http(path)[0] in (200, 503)]))
-        lines += [*metrics(root, node), *exit_codes(node, level)]
+        lines += [*metrics(root, node), *exit_codes(node)]
     return pairs(lines)
 
 
@@ -206,6 +193,4 @@ def read(release):
 def make(release):
     """With the programs that HOLDFAST_BIN names."""
     with released.sources(release) as root:
-        interfaces = collect(root, released.RELEASES[release].level)
-    earlier = itertools.takewhile(lambda name: name != release, released.RELEASES)
-    record_of(release).write_text(as_text(interfaces.difference(*map(read, earlier))))
+        record_of(release).write_text(as_text(collect(root)))

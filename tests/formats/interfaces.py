@@ -1,8 +1,8 @@
-"""Checks that today's build has every interface of each release.
+"""Checks that today's build has every interface of the previous release.
 
   ops/dev run tests/formats/interfaces.py [--only NAME]
 
-RELEASE-interfaces.txt lists what that release added; sample_release.py writes it. A line is a subject and its items:
+RELEASE-interfaces.txt lists them; sample_release.py writes it. A line is a subject and its items:
 
   command   `--flag`, `--option=`, `--option=CHOICE`, `$VARIABLE`, and arguments by position; `[...]` if optional;
             `--option:DEFAULT`
@@ -17,8 +17,7 @@ RELEASE-interfaces.txt lists what that release added; sample_release.py writes i
   metric    type and {label}
   event     fields of a log event; `event (mail)` has those that mail events share
 
-`alerts`, `problems` and `container` have the names of alerts, the kinds of problem, and the image's variables. These,
-Helm values, defaults, status codes, parameters, choices and nested keys are recorded from 0.6.0 on.
+`alerts`, `problems` and `container` have the names of alerts, the kinds of problem, and the image's variables.
 
 Log events, problems, and metrics that an idle node lacks, are read from the generated pages, which other checks keep
 current.
@@ -32,7 +31,7 @@ import released
 from interface_list import as_text, collect, read
 
 # Deliberate changes, each of which is in CHANGELOG.md.
-EXCEPTIONS = {("event feature_level", "level")}  # The line had this key twice; it remains as the log level.
+EXCEPTIONS = {("service holdfast.peer.Peer", "Talk(stream:Packet)stream:Packet")}  # Only 0.1.0 needed it.
 
 
 def nothing_is_missing(release, today):
@@ -45,9 +44,9 @@ def nothing_is_missing(release, today):
 
 
 def main():
-    today = collect(harness.ROOT, harness.NEWEST_LEVEL)
-    return cases.main(__doc__, [(f"the interfaces of {name} exist", lambda name=name: nothing_is_missing(name, today))
-                                for name in released.RELEASES])
+    today = collect(harness.ROOT)
+    name = released.PREVIOUS
+    return cases.main(__doc__, [(f"the interfaces of {name} exist", lambda: nothing_is_missing(name, today))])
 
 
 if __name__ == "__main__":

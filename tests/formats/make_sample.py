@@ -159,9 +159,9 @@ def lasting(answer):
     return [lasting(one) for one in answer] if isinstance(answer, list) else answer
 
 
-def ask_for_records(maker, level):
-    questions = ["user list", "secret list", "dkim list", "audit list", *(level_3.QUESTIONS if level >= 3 else ()),
-                 *(["kept list --failed --removed"] if level >= 4 else ()),
+def ask_for_records(maker):
+    questions = ["user list", "secret list", "dkim list", "audit list", *level_3.QUESTIONS,
+                 "kept list --failed --removed",
                  *(f"trace {queue_id}" for queue_id in maker.ended)]
     return {question: lasting(maker.cluster.nodes[0].cli_json(*question.split())) for question in questions}
 
@@ -198,38 +198,33 @@ def make(release, count):
     with sink_module.Sink(sink_options) as sink, socket.create_server(("127.0.0.1", 0)) as silent, \
             credentials.site() as site, tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
         folder = pathlib.Path(name)
-        options = site.options(level, routes={"*": f"[127.0.0.1]:{sink.port}"})
-        options.node_extra += upgrades.SMALL_HISTORY if level >= 2 else ""
-        options.policy_extra = level_3.POLICY if level >= 3 else ""
+        options = site.options(routes={"*": f"[127.0.0.1]:{sink.port}"})
+        options.node_extra += upgrades.SMALL_HISTORY
+        options.policy_extra = level_3.POLICY
         states = sample.Sample(release, 0, count, [], [], [DEFERRING_SENDER], level)
         with sample.make_cluster(count, options) as cluster, level_3.Receivers(defer_tries=1000) as receivers:
-            if level >= 3:
-                level_3.add_api(cluster.nodes[0])
+            level_3.add_api(cluster.nodes[0])
             cluster.start()
             maker = Maker(cluster, sink)
-            if level >= 2:
-                states.password, states.dkim_records = fill_level_2(maker, site)
-                if count == 1:
-                    upgrades.seal_history(cluster.nodes[0])
-            if level >= 3:
-                states.level_3 = level_3.fill(cluster.nodes[0], receivers)
+            states.password, states.dkim_records = fill_level_2(maker, site)
+            if count == 1:
+                upgrades.seal_history(cluster.nodes[0])
+            states.level_3 = level_3.fill(cluster.nodes[0], receivers)
             kept_open = fill(maker, silent.getsockname()[1])
             apply_policy(cluster, sample.CLOSED_PORT, sample.CLOSED_PORT, "to a closed port",
-                         credentials.provider_route(sample.CLOSED_PORT) if level >= 2 else "")
+                         credentials.provider_route(sample.CLOSED_PORT))
             history = cluster.nodes[0].cli_json("policy", "history")["versions"]
             states.messages, states.policies = maker.messages, [one.get("comment", "") for one in history]
-            if level >= 2:
-                states.answers = ask_for_records(maker, level)
-                side_files.make_backup(cluster.nodes[0], site)
+            states.answers = ask_for_records(maker)
+            side_files.make_backup(cluster.nodes[0], site)
             states.made = time.time()
             for node in cluster.nodes:
                 node.kill()
             del kept_open
             for number, node in enumerate(cluster.nodes, 1):
                 shutil.copytree(node.data, folder / f"node{number}", ignore=shutil.ignore_patterns(node.socket.name))
-            if level >= 2 and count == 1:
+            if count == 1:
                 side_files.make_spool(site)
                 states.bundle_names = side_files.make_bundle(cluster.nodes[0], site)
-        if level >= 2:
-            shutil.copytree(site.files, folder / sample.FILES)
+        shutil.copytree(site.files, folder / sample.FILES)
         sample.write(f"{release}-{count}", states, folder)

@@ -2,13 +2,14 @@
 
 The nodes run at the time at which the sample's died, so that nothing has expired or been forgotten since.
 
-  ops/dev run tests/formats/past.py [--only NAME]
+  ops/dev run tests/formats/past.py [--faults] [--only NAME]
 """
 
 import asyncio
 import collections
 import contextlib
 import dataclasses
+import functools
 import sys
 
 import account
@@ -18,6 +19,7 @@ import credentials
 import harness
 import level_3
 import make_sample
+import raise_faults
 import released
 import resend
 import sample
@@ -25,7 +27,6 @@ import separate_samples
 import side_files
 import sink as sink_module
 import smtp_client
-import upgrades
 
 LATER_SECONDS = 20  # The nodes come back so long after they died.
 # What `queue show` says of a message in each state. Deferred ones have their host's answer.
@@ -64,7 +65,7 @@ def opened(name):
 
 def everything_is_there(world):
     old, cluster = world.old, world.cluster
-    cases.expect_equal(cluster.status()["feature_level"], old.level, "the feature level")
+    cases.expect_equal(cluster.status()["feature_level"], max(old.level, harness.MINIMUM_LEVEL), "the feature level")
     node = cluster.nodes[-1]
     listed = {entry["queue_id"] for entry in make_sample.queue_of(cluster)}
     for message in old.messages:
@@ -179,14 +180,10 @@ def the_bundle_makes_a_node(world):
     side_files.join_by_bundle(world.cluster.nodes[0], world.site, world.old)
 
 
-def it_is_raised_to_level_2(world):
-    """Only then does it get a user, a secret and DKIM keys."""
+def it_takes_credentials(world):
+    """A user, a secret and DKIM keys, which feature level 1 did not have."""
     cluster, site = world.cluster, world.site
     node = cluster.nodes[0]
-    refused = node.cli("user", "add", credentials.USER, check=False)
-    cases.expect(refused.returncode == 1 and "needs feature level 2" in refused.stderr, f"{refused}")
-    upgrades.raised_by(node, "--to", "2")
-    upgrades.wait_level(cluster, 2)
     password, records = credentials.create(site, cluster)
     node.apply_policy(policy_extra=credentials.provider_route(site.provider.port))
     credentials.expect_relayed(site, node, password, records, "raised")
@@ -200,31 +197,36 @@ def cases_for(old):
         *((case, old.level >= 3) for case in level_3.CASES),
         (all_of_it_is_delivered, True), (credentials_work, level_2), (the_backup_restores, level_2),
         (the_spool_is_delivered, level_2 and single), (the_bundle_makes_a_node, level_2 and single),
-        (it_is_raised_to_level_2, not level_2)) if applies]
+        (it_takes_credentials, not level_2)) if applies]
 
 
-def main():
-    counter = cases.from_arguments(__doc__)
-    sample.enter_network()
+def all_samples():
+    """Two lists of (name, a function that opens it, its cases): the plain stores, and the separate samples."""
     stores = [f"{release}-{nodes}" for release in released.RELEASES for nodes in sample.SIZES]
     separate = [(f"{name}-{suffix}", module) for suffix, level, module in separate_samples.ALL
                 for name, release in released.RELEASES.items() if release.level >= level]
+    return ([(name, functools.partial(opened, name), cases_for(sample.read(name))) for name in stores],
+            [(name, functools.partial(module.opened, name, LATER_SECONDS), module.CASES) for name, module in separate])
+
+
+def main():
+    parser = cases.make_parser(__doc__)
+    parser.add_argument("--faults", action="store_true", help="disturb the automatic raise of the older samples")
+    options = parser.parse_args()
+    counter = cases.Cases(options.only)
+    sample.enter_network()
+    kinds = all_samples()
+    if options.faults:
+        raise_faults.run_all(counter, *kinds, outside_ci=cases.Tier.ALL)
+        return counter.finish()
     # If --only names samples, the others need not be opened.
-    names = [*stores, *dict(separate)]
+    names = [name for kind in kinds for name, _, _ in kind]
     wanted = [name for name in names if counter.only.partition(":")[0] in name] or names
-    for name in cases.of_this_shard(stores):
+    for name, open_sample, its_cases in (one for kind in kinds for one in cases.of_this_shard(kind)):
         if name not in wanted:
             continue
-        with opened(name) as world, counter.story():
-            for case in cases_for(world.old):
-                counter.run(f"{name}: {case.__name__.replace('_', ' ')}", case, world)
-            if counter.failed:
-                print(world.cluster.nodes[0].log_tail(), flush=True)
-    for name, module in cases.of_this_shard(separate):
-        if name not in wanted:
-            continue
-        with module.opened(name, LATER_SECONDS) as world, counter.story():
-            for case in module.CASES:
+        with open_sample() as world, counter.story():
+            for case in its_cases:
                 counter.run(f"{name}: {case.__name__.replace('_', ' ')}", case, world)
     return counter.finish()
 

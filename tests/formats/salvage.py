@@ -320,7 +320,6 @@ def wrong_input_is_refused():
         expect(run.returncode == 1 and text in run.stderr, f"expected `{text}`: {run}")
 
     with scratch() as folder, harness.Node(NOWHERE) as node:
-        node.program = "node/holdfastd_level3"
         node.start()
         name = send(node, "one", ["a@one.test"])
         refused(run_salvage("--config", node.config, "--into", folder / "out"), "must be stopped")
@@ -330,10 +329,6 @@ def wrong_input_is_refused():
         refused(run_salvage("--data", node.data, "--into", node.data / "out"), "outside the data directory")
         refused(run_salvage("--data", folder, "--into", folder / "other"), "cannot read")
         expect("--data" in run_salvage("--config", folder / "none", "--into", folder / "other").stderr, "the hint")
-        node.program = "node/holdfastd"
-        node.start()
-        refused(node.cli("queue", "import", str(folder / "out"), check=False), "feature level 4")
-        node.kill()
         shutil.rmtree(node.data)
         node.start()
         refused(node.cli("queue", "import", str(folder), check=False), "holdfastd salvage")

@@ -123,7 +123,10 @@ def restricted(answer: typing.Any, pattern: typing.Any) -> typing.Any:
 def expect_answers(node: harness.Node, answers: dict[str, typing.Any]) -> None:
     for question, answer in answers.items():
         cases.expect(answer, f"the release's answer to `{question}` is empty")
-        cases.expect_equal(restricted(node.cli_json(*question.split()), answer), answer, question)
+        given = node.cli_json(*question.split())
+        if question.startswith("audit list"):
+            given["lines"] = [one for one in given["lines"] if not one.get("reason", "").startswith("automatic, ")]
+        cases.expect_equal(restricted(given, answer), answer, question)
 
 
 def write(name: str, sample: Sample, folder: pathlib.Path) -> None:

@@ -31,13 +31,11 @@ PARTS = ("messages", "protos", "rows")
 PROTOS = ("command", "mailing_rows", "peer", "peer_call", "queue_rows", "snapshot")
 
 
-def fill(cluster, sink, site, receivers, level):
+def fill(cluster, sink, site, receivers):
     """Mail in every state, and what operators may do to it; the nodes are at rest then."""
     maker = make_sample.Maker(cluster, sink)
-    if level >= 2:
-        make_sample.fill_level_2(maker, site)
-    if level >= 3:
-        level_3.fill(cluster.nodes[0], receivers)
+    make_sample.fill_level_2(maker, site)
+    level_3.fill(cluster.nodes[0], receivers)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         unread, half = make_sample.fill(maker, silent.getsockname()[1])
         ids = collections.defaultdict(list)
@@ -51,20 +49,15 @@ def fill(cluster, sink, site, receivers, level):
             'destinations { destination: "one.test" retry { delay_notice_after: "1s" delay_notice_always: true } }\n',
             in_doubt_wait="1s")
         two_hosts_share_a_message(maker, port)
-        if level >= 2:
-            cluster.nodes[1].cli("destination", "resume", make_sample.PAUSED_DOMAIN)
-        if level >= 4:
-            operate_at_level_4(maker)
+        cluster.nodes[1].cli("destination", "resume", make_sample.PAUSED_DOMAIN)
+        operate_at_level_4(maker)
         operate(maker, ids)
         one_dies_past_the_dot(maker)
         unread.close()
         half.close()
-        if level >= 5:
-            operate_at_level_5(cluster, site)
-        if level >= 6:
-            operate_at_level_6(cluster, site)
-        if level >= 7:
-            operate_at_level_7(cluster, site)
+        operate_at_level_5(cluster, site)
+        operate_at_level_6(cluster, site)
+        operate_at_level_7(cluster, site)
         return cluster.compare_replicas()
 
 
@@ -155,17 +148,15 @@ def record(folder, level, start):
     sink_options = sink_module.SinkOptions(defer_tries=1000, defer_reply=sample.DEFERRAL, late_seconds=600)
     with sink_module.Sink(sink_options) as sink, credentials.site() as site, proxy.Network(recorder.hear) as network:
         site.zone.update(zone)
-        options = site.options(level, routes={"*": f"[127.0.0.1]:{sink.port}"})
-        if level >= 5:
-            options.environment["HOLDFAST_SUPERVISED"] = "1"
-        options.policy_extra = level_3.POLICY if level >= 3 else ""
+        options = site.options(routes={"*": f"[127.0.0.1]:{sink.port}"})
+        options.environment["HOLDFAST_SUPERVISED"] = "1"
+        options.policy_extra = level_3.POLICY
         with cluster_module.Cluster(3, options, via=network.via) as cluster, \
                 level_3.Receivers(defer_tries=1000) as receivers:
-            if level >= 3:
-                level_3.add_api(cluster.nodes[0])
+            level_3.add_api(cluster.nodes[0])
             start(cluster)
             upgrades.wait_level(cluster, level)
-            equal = fill(cluster, sink, site, receivers, level)
+            equal = fill(cluster, sink, site, receivers)
             groups = cluster.nodes[0].cli_json("cluster", "status", "--checksums")["groups"]
             for node in cluster.nodes:
                 node.kill()

@@ -24,7 +24,7 @@ void Enqueue(const salvage::Mail& mail) {
   static const PolicySettings policy = ReadPolicy("").settings;
   queue::MemoryTables tables;
   command::Command command;
-  command.mutable_raise_state_version()->set_version(LevelOf(Feature::kForwarding));
+  command.mutable_raise_state_version()->set_version(kMinimumLevel);
   HOLDFAST_CHECK(queue::QueueState().Apply(1, 1, command, {}, tables).verdict.ok());
   command::Enqueue& enqueue = *command.mutable_enqueue();
   enqueue = ImportedMessage(mail, policy, absl::FromUnixSeconds(1'799'150'400));

@@ -10,9 +10,8 @@
  *       read that a quorum acknowledged.
  *   R2  A node that has acknowledged a leader, or led, does not vote for ELECTION ticks, even if it
  *       learns of a higher term.
- *   R3  At feature level 4, a voter whose leader's connections have closed may vote at once.
- *   R4  A leader settles no intent within ELECTION ticks of its election. Older builds, which
- *       LEVEL_3 selects, do not wait.
+ *   R3  A voter whose leader's connections have closed may vote at once.
+ *   R4  A leader settles no intent within ELECTION ticks of its election.
  *   R5  A read, such as the check for a duplicate submission, needs a quorum and not the lease.
  *
  * Asserted:
@@ -24,8 +23,6 @@
  *   SETTLE_AT_ONCE     without R4
  *   LEASE_FROM_ANSWER  the lease counts from when the leader learns of the commit
  *   READ_BY_LEASE      a leader with a lease reads without a quorum
- *   EARLY_AT_LEVEL_3   with LEVEL_3: R3 applies although R4 does not
- *   TERM_ENDS_PROMISE  with LEVEL_3: a higher term ends the wait of R2
  */
 
 #define ELECTION 2
@@ -74,15 +71,12 @@ end:
   :: d_step { !leads[n] && !leads[m] && withholds[n] == 0 && withholds[m] == 0 &&
               term[m] <= term[n] && term[n] < TERMS ->
        term[n]++; term[m] = term[n]; leads[n] = true;
-#if !defined(SETTLE_AT_ONCE) && !defined(LEVEL_3)
+#ifndef SETTLE_AT_ONCE
        waits[n] = ELECTION
 #endif
      }
   :: d_step { term[m] > term[n] ->  /* Any message tells of a higher term. */
-       follow(n, term[m]);
-#ifdef TERM_ENDS_PROMISE
-       withholds[n] = 0
-#endif
+       follow(n, term[m])
      }
   :: d_step { QUORUM(n, m) -> acknowledge(n, m); lease[n] = LEASE; assert(!stale[n]) }  /* A3 */
   :: d_step { QUORUM(n, m) && attempt[n] == idle && intent == NOBODY && !delivered ->
@@ -98,9 +92,7 @@ end:
 proctype node(byte n) {
 end:
   do
-#if !defined(LEVEL_3) || defined(EARLY_AT_LEVEL_3)
   :: d_step { !leads[n] -> withholds[n] = 0 }
-#endif
   :: d_step { !leads[n] && term[n] < TERMS -> term[n]++ }  /* It leaves the term. */
   :: d_step { attempt[n] == committed ->
        attempt[n] = ready;

@@ -43,8 +43,7 @@ MUST_BE_CAUGHT = (
     ("READ_AT_ONCE", ("MAILS=1",)),
 )
 TUNNEL_MUTATIONS = ("CONTENT_WITH_DOT", "SENT_WHEN_TAKEN", "NO_INTENT", "LOST_IS_NOT_SENT", "LATE_WRITE")
-LEASE_MUTATIONS = (("SETTLE_AT_ONCE",), ("LEASE_FROM_ANSWER",), ("READ_BY_LEASE",), ("EARLY_AT_LEVEL_3", "LEVEL_3"),
-                   ("TERM_ENDS_PROMISE", "LEVEL_3"))
+LEASE_MUTATIONS = (("SETTLE_AT_ONCE",), ("LEASE_FROM_ANSWER",), ("READ_BY_LEASE",))
 FIVE_NODES = ("NODES=5", "TERMS=2")
 REBUILD_CLEAN = (
     ("TERMS=4",),
@@ -116,7 +115,7 @@ def main():
         caught = [(name, defines, pool.submit(search, defines)) for name, defines in caught]
         tunnel = [((), pool.submit(search, (), TUNNEL))]
         tunnel_caught = [(name, pool.submit(search, (name,), TUNNEL)) for name in TUNNEL_MUTATIONS]
-        lease = [(defines, pool.submit(search, defines, LEASE)) for defines in ((), ("LEVEL_3",))]
+        lease = [((), pool.submit(search, (), LEASE))]
         lease_caught = [(defines, pool.submit(search, defines, LEASE)) for defines in LEASE_MUTATIONS]
         rebuild = [(defines, pool.submit(search, defines, REBUILD)) for defines in REBUILD_CLEAN]
         votes_again = pool.submit(search, ("VOTES_AGAIN",), REBUILD)

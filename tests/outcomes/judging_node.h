@@ -34,7 +34,6 @@ inline constexpr char kPoolPolicy[] = R"(
 
 struct Scenario {
   std::string host;  // "mx", "route", "primary", "returning", "smarthost" or "fallback".
-  uint32_t level = 5;
   bool pooled = false;
   bool alone = false;
   bool peers_succeed = false;  // With their probes.
@@ -51,7 +50,6 @@ class JudgingNode {
   // Adds the name of each rule that decides to `rules`, once.
   JudgingNode(const Scenario& scenario, std::vector<std::string_view>* rules)
       : scenario_(scenario), rules_(*rules), destination_(scenario.host + ".test") {
-    tables_.level.Agree(scenario.level);
     policy_.SetKnown(true);
     Commit();
     TableBatch listed;
@@ -213,8 +211,7 @@ class JudgingNode {
     if (instead && !instead->is_replayed) return "-";
     if (!instead && !sources_.Prepare(task)) return "W";
     const AttemptReport heard = instead ? *instead : Hear(task, failure);
-    const AttemptVerdict verdict =
-        judge_.Judge(task, view, tables_.level.agreed(), judge_.Observe(task, heard));
+    const AttemptVerdict verdict = judge_.Judge(task, view, judge_.Observe(task, heard));
 
     const std::optional<OutcomeRule> rule = verdict.recipients[0].rule;
     if (rule && std::ranges::count(rules_, RuleName(*rule)) == 0) rules_.push_back(RuleName(*rule));
@@ -230,7 +227,7 @@ class JudgingNode {
     unit.mutable_recipients(0)->set_text(format("{}", fmt::join(answer.lines, " / ")));
     command::AttemptOutcome outcome;
     outcome.add_recipients()->set_result(command::RESULT_DEFERRED);
-    if (tables_.level.Has(Feature::kStoredRules)) StampRules(verdict, &outcome);
+    StampRules(verdict, &outcome);
     unit.mutable_recipients(0)->set_rule(outcome.recipients(0).rule());
     unit.mutable_recipients(0)->set_final_after_us(outcome.recipients(0).final_after_us());
     if (is_expired && !report.postpones_expiry) return "X";

@@ -34,7 +34,7 @@ constexpr char kLegend[] =
 # In this first part, a reply rule gives each cause.
 )";
 constexpr char kSecondLegend[] = R"(#
-# Causes from the built-in table, at level 5, with running timers. Mail goes to five domains at one
+# Causes from the built-in table, with running timers. Mail goes to five domains at one
 # host, except on the route for one domain. The third column is a message after whose first attempt
 # other mail is delivered.
 )";
@@ -126,13 +126,8 @@ std::string RowsWithReplyRules() {
   std::string table = kLegend;
   for (const auto& [name, failure] : Failures(/*built_in=*/false)) {
     for (const char* host : {"mx", "route", "primary", "returning"}) {
-      std::string previous;
-      for (const uint32_t level : {3, 4, 5}) {
-        const std::string columns = ColumnsOf({host, level}, failure);
-        if (std::exchange(previous, columns) == columns) continue;
-        table += format("{}, {}, {}, from level {}{}\n", name, ToString(failure.phase), host, level,
-                        columns);
-      }
+      table +=
+          format("{}, {}, {}{}\n", name, ToString(failure.phase), host, ColumnsOf({host}, failure));
     }
   }
   return table;

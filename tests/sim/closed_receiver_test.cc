@@ -34,7 +34,7 @@ class ClosedReceiverTest : public testing::Test, protected DefaultCluster, prote
   // Afterwards each node has delivered to each domain, and has no connection.
   void Start(const std::string& more_policy = "") {
     const std::string policy = "mail_name: \"relay.test\"\noutbound { tls: TLS_NONE }\n";
-    MakeNodes(policy, /*level=*/6);
+    MakeNodes(policy);
     Form(
         policy + "postmaster_address: \"postmaster@relay.test\"\n" + more_policy,
         [this](MailNode&) { return All([](MailNode& one) { return one.policy_version() >= 2; }); });

@@ -45,14 +45,13 @@ DefaultCluster::~DefaultCluster() {
   smtp::TimerClock::Simulate(nullptr);
 }
 
-void DefaultCluster::MakeNodes(const std::string& first_policy, uint32_t level,
+void DefaultCluster::MakeNodes(const std::string& first_policy,
                                const std::optional<raft::GroupHostOptions>& host_options) {
   raft::GroupHostOptions host = host_options.value_or(SlowHostOptions());
   cluster_.queue_groups = kGroups;
   cluster_.timing.tick = host.tick;
   cluster_.timing.election_min = host.tick * host.election_ticks;
   cluster_.policy_text = first_policy;
-  cluster_.raised_level = level;
   cluster_.pools = true;
   cluster_.notes_directory = MakeNotesDirectory();
   cluster_.tls = *smtp::TlsContext::LoadClient({.verify = false, .roots_file = {}});
@@ -78,9 +77,7 @@ void DefaultCluster::Form(const std::string& policy,
   MailNode& first = Inside(*nodes_.front());
   const bool configured = Await(absl::Minutes(5), [&] {
     if (!first.ready()) return false;
-    if (first.level().agreed() < cluster_.raised_level) {
-      first.RaiseLevel();
-    } else if (first.policy_version() < 2) {
+    if (first.policy_version() < 2) {
       first.ApplyPolicy(policy);
     } else if (prepare(first)) {
       uint32_t group = 0;

@@ -35,9 +35,9 @@ class DefaultCluster {
   virtual ~DefaultCluster();
 
   // Without `host_options`, the nodes tick once a second.
-  void MakeNodes(const std::string& first_policy, uint32_t level,
+  void MakeNodes(const std::string& first_policy,
                  const std::optional<raft::GroupHostOptions>& host_options = std::nullopt);
-  // Starts the nodes, raises the level, applies `policy`, repeats `prepare` on the first node until
+  // Starts the nodes, applies `policy`, repeats `prepare` on the first node until
   // it returns true, and waits until the leaders are spread.
   void Form(const std::string& policy, const std::function<bool(MailNode&)>& prepare);
   void StopAll();

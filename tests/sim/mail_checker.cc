@@ -207,7 +207,7 @@ void MailChecker::OnFenceOpens(NodeId node, GroupId group, raft::Term term, absl
   const Group& led = groups_[group];
   if (led.leader == node || term > led.term) return;
   const auto has_waited = [now](const auto& later) { return later.second <= now; };
-  if (level_ >= 4 && term != 0 &&
+  if (term != 0 &&
       std::none_of(led.settles_from.upper_bound(term), led.settles_from.end(), has_waited)) {
     ++overlaps_;
     return;

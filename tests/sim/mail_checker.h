@@ -10,8 +10,8 @@
 //   account    a recipient ends once; "delivered" is said only of what a remote took; at the end
 //              all have ended
 //   repeats    a remote takes a recipient's message again only after an attempt in doubt
-//   lease      the fence lets no dot pass while another node leads that was elected later;
-//              at feature level 4, once that node has led for an election timeout
+//   lease      the fence lets no dot pass while another node leads that was elected later,
+//              once that node has led for an election timeout
 //   hand-over  while groups are handed over in order and nothing else happens, no attempt ends in
 //              doubt
 //   notices    a failure is told to the sender by exactly one notice, anything else by none

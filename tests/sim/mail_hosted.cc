@@ -55,7 +55,7 @@ std::string MailHosted::Profile() const {
 }
 
 void MailHosted::Act(MailNode& node) {
-  if (!node.level().Has(node::Feature::kTables)) return;
+  if (!node.level().HasMinimum()) return;
   has_level_ = true;
   if (!HostsSimDomain(node)) return Host(node);
   AdvancePrimary(node);

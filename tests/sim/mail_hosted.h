@@ -1,6 +1,6 @@
 // tests/sim/mail_hosted.h
 // MailHosted makes d0.test a hosted domain whose recipients are verified at its primary, once
-// MailTables has raised the feature level. The primary then goes down, returns without its
+// the cluster has begun. The primary then goes down, returns without its
 // mailboxes, and is repaired, while all other faults go on.
 //
 //   guard         no existing recipient bounces as unknown
@@ -47,7 +47,7 @@ class MailHosted {
   // Acts until the run ends. Heal() is called when the other faults heal.
   void Begin();
   void Heal();
-  // The lines that every new policy needs from now on; empty below the feature level.
+  // The lines that every new policy needs from now on; empty until the cluster has begun.
   std::string Profile() const;
   // What is not so yet.
   std::string Unsettled() const;

@@ -9,6 +9,7 @@
 namespace holdfast::raft_test {
 namespace {
 
+constexpr uint32_t kMinimum = node::kMinimumLevel;
 // A build counts as told after so long: the life before may take a moment to stop, a beat may be a
 // pause (3 s) and a call's time (3 s) old when it is heard, and counts for kSilentAfter then.
 constexpr absl::Duration kKnownAfter = absl::Seconds(13);
@@ -26,14 +27,14 @@ MailLevels::MailLevels(const SimShared& shared, uint64_t seed, MailChecker& chec
       checker_(checker),
       nodes_(nodes),
       mutation_(mutation),
-      newest_(static_cast<uint32_t>(luck_.Between(2, 4))) {
+      newest_(static_cast<uint32_t>(luck_.Between(kMinimum + 1, kMinimum + 3))) {
   // Half of the clusters are upgraded already and wait to be raised.
   const bool upgraded = luck_.OneIn(2);
   const bool mixed = luck_.OneIn(2);
   for (const auto& node : nodes_) {
     const uint32_t level = upgraded ? newest_
-                           : mixed  ? static_cast<uint32_t>(luck_.Between(1, newest_))
-                                    : 1;
+                           : mixed  ? static_cast<uint32_t>(luck_.Between(kMinimum, newest_))
+                                    : kMinimum;
     builds_[node->id()] = {level, absl::ZeroDuration()};
   }
 }
@@ -42,10 +43,10 @@ MailLevels::MailLevels(const SimShared& shared, uint64_t seed, MailChecker& chec
 MailLevels::Build& MailLevels::BuildOf(NodeId node) {
   const auto found = builds_.find(node);
   if (found != builds_.end()) return found->second;
-  Build build{1, shared_.loop.now()};
+  Build build{kMinimum, shared_.loop.now()};
   for (const auto& [other, installed] : builds_)
     build.level = std::max(build.level, installed.level);
-  if (!finished_ && build.level > 1 && luck_.OneIn(4)) --build.level;
+  if (!finished_ && build.level > kMinimum && luck_.OneIn(4)) --build.level;
   return builds_.emplace(node, build).first->second;
 }
 
@@ -91,7 +92,7 @@ void MailLevels::InstallSome() {
       !left_behind.empty() && !luck_.OneIn(4) ? left_behind : fit;
   HostNode& node = *choice[luck_.Below(choice.size())];
   const uint32_t level = BuildOf(node.id()).level;
-  if (mistake && level > 1) return Install(node, level - 1);
+  if (mistake && level > kMinimum) return Install(node, level - 1);
   if (level < newest_) Install(node, level + 1);
 }
 
@@ -132,7 +133,7 @@ void MailLevels::Raise() {
 void MailLevels::RaiseBehindABack() {
   HostNode* const asked = AnyRunning();
   HostNode* const other = AnyRunning();
-  if (asked == other || BuildOf(other->id()).level == 1 || !ChoiceAt(*asked, 0).ok()) return;
+  if (asked == other || BuildOf(other->id()).level == kMinimum || !ChoiceAt(*asked, 0).ok()) return;
   BuildOf(other->id()) = {BuildOf(other->id()).level - 1, shared_.loop.now()};
   ++installs_;
   other->Crash();
@@ -145,7 +146,10 @@ void MailLevels::RaiseBehindABack() {
 }
 
 absl::StatusOr<uint32_t> MailLevels::ChoiceAt(HostNode& asked, uint32_t wanted) {
-  return node::ChooseLevel(Mail(asked).level().agreed(), wanted, Mail(asked).WhatMembersSpeak());
+  const uint32_t agreed = Mail(asked).level().agreed();
+  if (agreed < kMinimum) return absl::UnavailableError("the nodes raise it by themselves");
+  const auto level = node::ChooseLevel(agreed, wanted, Mail(asked).WhatMembersSpeak());
+  return level.ok() && *level == agreed ? absl::AlreadyExistsError("it is there") : level;
 }
 
 // Somebody has the wrong package ready just when the entry is on its way, and the node is slow: it
@@ -160,7 +164,7 @@ void MailLevels::GoBackSoon() {
     if (finished_) return;
     node->pace().apply_max = usual;
     const uint32_t level = BuildOf(node->id()).level;
-    if (level == 1 || !node->running()) return;
+    if (level == kMinimum || !node->running()) return;
     node->Crash();
     Install(*node, level - 1);
   });

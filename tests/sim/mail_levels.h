@@ -2,8 +2,9 @@
 // MailLevels is the operator who upgrades a simulated cluster node by node while everything else
 // happens: installs a newer build on a node, or by mistake the one before, and asks any node to
 // raise the cluster's feature level, as `holdfast cluster raise-level` does. Builds differ in
-// nothing but the levels that they speak, from 1 on; what a level brings is the entry in each
-// group's log that raises it, which no older build may pass.
+// nothing but the levels that they speak; what a level brings is the entry in each group's log that
+// raises it, which no older build may pass. The cluster begins at level 1, and its nodes raise it
+// to the minimum by themselves.
 //
 //   raise     not while a member runs a build that does not speak it, as far as it could be known
 //   builds    a node that meets a level beyond its build ends before it applies that, and does not
@@ -52,7 +53,7 @@ class MailLevels {
 
  private:
   struct Build {
-    uint32_t level = 1;
+    uint32_t level = node::kMinimumLevel;
     absl::Duration since;
   };
 

@@ -442,18 +442,6 @@ void MailNode::ApplyPolicy(const std::string& text) {
   Decide(std::move(command), [](const absl::Status&) {});
 }
 
-void MailNode::RaiseLevel() {
-  uint64_t list_version = 0;
-  (void)members(&list_version);
-  command::Command command;
-  command::RaiseFeatureLevel& raise = *command.mutable_raise_feature_level();
-  raise.set_expected_level(level().agreed());
-  raise.set_level(cluster_.raised_level);
-  raise.set_expected_list_version(1 + list_version);
-  raise.set_stamped_us(absl::ToUnixMicros(clock_.Now()));
-  Decide(std::move(command), [](const absl::Status&) {});
-}
-
 void MailNode::Decide(command::Command command, std::function<void(const absl::Status&)> done) {
   if (absl::Status may = state_.health.MayStamp(); !may.ok()) return done(may);
   relay_->groups().Propose(

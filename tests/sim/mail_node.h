@@ -55,14 +55,13 @@ struct MailCluster {
   bool verifies = false;  // Nodes have a Verifier.
   uint64_t submission_memory_bytes = uint64_t{4} << 20;
   std::string policy_text;
-  uint32_t raised_level = node::kBuildLevels.max;  // See MailNode::RaiseLevel().
   // Node N offers 192.0.2.N to all, and mail is put into kPooledStream once the policy has it.
   bool pools = false;
   std::function<void()> on_tunnel = [] {};
   std::function<void(GroupId)> on_snapshot = [](GroupId) {};  // A node has installed one.
   std::string notes_directory;
-  bool has_dot_notes = false;  // Their files stay in that directory.
-  uint32_t first_level = node::kFirstFeatureLevel;
+  bool has_dot_notes = false;                     // Their files stay in that directory.
+  uint32_t first_level = node::kBuildLevels.max;  // Below the minimum, the nodes raise it to that.
   // Not null: conversations go by their node's own clock, which may drift, and the rest by this.
   const Clock* timers = nullptr;
   // For a node that acts by the default policy, before it has heard of the cluster's.
@@ -127,8 +126,6 @@ class MailNode final : public NodeInside {
   void TakePartAgain() { relay_->cluster().TakePartAgain(); }
   // As an operator does it, whoever leads the control group.
   void ApplyPolicy(const std::string& text);
-  // Proposes MailCluster::raised_level, whatever the members' builds support.
-  void RaiseLevel();
   // 0: none of the cluster's yet.
   uint32_t connections_per_destination() const {
     return node::LimitsOf(*state_.policy.Current(), "any.test").concurrency_max;

@@ -43,7 +43,7 @@ void MailSuppression::SuppressAhead(MailNode& node) {
   // Some rows race with their message, and others are in force long before it at any rate of mail.
   const uint64_t token = parts_.clients.sent() + rng_.Between(1, rng_.OneIn(2) ? 80 : 600);
   if (MailRemotes::IsBad(RecipientOf(token, 1, 0))) return;
-  node::SuppressionPlan plan(node.tables().reader(), node.clock().Now(), node.level().agreed());
+  node::SuppressionPlan plan(node.tables().reader(), node.clock().Now());
   for (size_t destination = 0; destination < parts_.cluster.remotes.destinations(); ++destination) {
     node::Suppression row =
         SimRowOf(RecipientOf(token, 1, destination), wrong_stream_ ? "other" : kPooledStream);
@@ -60,7 +60,7 @@ void MailSuppression::RemoveBounced(MailNode& node) {
   // The latest bounce, whose pending row is the most likely to be forwarded again.
   if (bounced_.empty() || !rng_.OneIn(4)) return;
   const std::string address = bounced_.back();
-  node::SuppressionPlan plan(node.tables().reader(), node.clock().Now(), node.level().agreed());
+  node::SuppressionPlan plan(node.tables().reader(), node.clock().Now());
   if (!plan.Remove(SimRowOf(address, "")).ok() || plan.MakeBatch().empty()) return;
   removal_proposed_.insert(address);
   node.tables().Write(plan.MakeBatch(), [this, address](const absl::StatusOr<uint64_t>& version) {

@@ -71,10 +71,7 @@ void MailTables::Act() {
   }
   HostNode* const node = AnyRunning();
   if (node == nullptr) return;
-  if (!static_cast<MailNode&>(node->inside()).level().Has(node::Feature::kTables)) {
-    if (rng_.OneIn(4)) static_cast<MailNode&>(node->inside()).RaiseLevel();
-    return node->AfterCall();
-  }
+  if (!static_cast<MailNode&>(node->inside()).level().HasMinimum()) return;
   CheckLists(*node);
   if (loaders_.size() < kLoadersMax && rng_.OneIn(4)) {
     Loader loader = PlanLoad();

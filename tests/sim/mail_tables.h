@@ -1,6 +1,6 @@
 // tests/sim/mail_tables.h
-// MailTables uses the replicated tables while everything else happens. It raises the cluster to
-// their feature level, and then runs concurrent loads of the same lists and increments a counter by
+// MailTables uses the replicated tables while everything else happens. It
+// runs concurrent loads of the same lists and increments a counter by
 // compare-and-set. Each command goes to any node. Commands are repeated, also long afterwards, and
 // some loads are abandoned or left unfinished.
 //

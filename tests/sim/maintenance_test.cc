@@ -27,9 +27,10 @@ class MaintenanceSim : DefaultCluster {
       return upgraded_.contains(node) ? node::kBuildLevels
                                       : node::LevelRange{node::kBuildLevels.min, kLevel};
     };
+    cluster_.first_level = kLevel;
     raft::GroupHostOptions host;
     host.snapshots.bytes_per_second = 0;
-    MakeNodes(kPolicy, kLevel, host);
+    MakeNodes(kPolicy, host);
   }
   ~MaintenanceSim() override { StopAll(); }
 
@@ -67,7 +68,7 @@ class MaintenanceSim : DefaultCluster {
   }
 
  private:
-  static constexpr uint32_t kLevel = 7;
+  static constexpr uint32_t kLevel = node::kMinimumLevel;
   static constexpr int kRounds = 4;
   static constexpr char kPolicy[] = "mail_name: \"relay.test\"\noutbound { tls: TLS_NONE }\n";
 

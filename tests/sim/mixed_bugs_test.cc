@@ -7,6 +7,8 @@
 namespace holdfast::raft_test {
 namespace {
 
+using enum node::NodeMutation;
+
 class MixedBugsTest : public testing::Test {
  protected:
   MixedBugsTest() { SetLogLevel(LogLevel::kError); }
@@ -17,7 +19,8 @@ class MixedBugsTest : public testing::Test {
 };
 
 TEST_F(MixedBugsTest, FindsAMassFailureWithoutAPause) {
-  ExpectError({.seed = 6, .level = 3, .checks = {.reported = false}}, "is not paused in time");
+  ExpectError({.seed = 6, .mutation = kNoMassFailureWatch, .checks = {.reported = false}},
+              "is not paused in time");
 }
 
 TEST_F(MixedBugsTest, FindsAQuarantineThatEndsEarly) {
@@ -35,18 +38,18 @@ TEST_F(MixedBugsTest, FindsAMissingDigest) {
 }
 
 TEST_F(MixedBugsTest, FindsMailThatWaitsOnABlockedNode) {
-  ExpectError({.level = 3, .checks = {.reported = false, .repair = false}},
+  ExpectError({.pause_when_refused = false, .checks = {.reported = false, .repair = false}},
               "is delayed by more than a minute");
 }
 
 TEST_F(MixedBugsTest, FindsBouncesAtAMisconfiguredPrimary) {
-  ExpectError({.level = 3, .checks = {.reported = false, .delay = false}},
+  ExpectError({.mutation = kNoRefusalGuard, .checks = {.reported = false, .delay = false}},
               "fails instead of waiting");
 }
 
-// At level 3, the pause of a primary that has refused a known recipient does not test itself.
 TEST_F(MixedBugsTest, FindsAPauseThatOutlastsTheRepair) {
-  MixedSimOptions options{.level = 3, .checks = {.reported = false, .delay = false}};
+  MixedSimOptions options{.mutation = kNoPauseTrials,
+                          .checks = {.reported = false, .delay = false}};
   std::string error;
   // In these seeds, the primary restarts and knows no recipient of one domain.
   for (options.seed = 36; options.seed < 400 && error.empty(); options.seed += 40) {

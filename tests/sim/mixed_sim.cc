@@ -17,10 +17,10 @@ constexpr int kMixedMessages = 120;
 // Only bounds a wait for something that MixedChecker has a deadline for.
 constexpr absl::Duration kMixedWaitMax = absl::Hours(2);
 
-std::string MixedPolicy() {
+std::string MixedPolicy(const MixedSimOptions& options) {
   std::string policy = format(
-      "mail_name: \"relay.test\"\npostmaster_address: \"{}\"\noutbound {{ tls: TLS_NONE }}\n",
-      kMixedPostmaster);
+      "mail_name: \"relay.test\"\npostmaster_address: \"{}\"\noutbound {{ tls: TLS_NONE {} }}\n",
+      kMixedPostmaster, options.pause_when_refused ? "" : "pause_when_refused: false");
   for (size_t domain = kDomainsPerServer; domain < 2 * kDomainsPerServer; ++domain) {
     policy +=
         format("routes {{ destination: \"d{}.test\" next_hop: \"[198.51.100.2]\" }}\n", domain);
@@ -55,7 +55,8 @@ class MixedSim final : DefaultCluster {
     for (size_t server = 0; server <= kMixedServers; ++server) remotes_.Add({});
     remotes_.Follow(mixed_);
     mail_.Watch([this](const queue::Event& event) { OnEvent(event); });
-    MakeNodes(MixedPolicy(), options.level);
+    cluster_.mutation = options.mutation;
+    MakeNodes(MixedPolicy(options));
   }
   ~MixedSim() override { StopAll(); }
 
@@ -76,7 +77,7 @@ class MixedSim final : DefaultCluster {
   bool is_reported() const { return mixed_.Unreported().empty(); }
 
   void Configure() {
-    Form(MixedPolicy() + options_.more_policy, [](MailNode& first) {
+    Form(MixedPolicy(options_) + options_.more_policy, [](MailNode& first) {
       if (!first.state().policy.Current()->hosted_domains()->empty()) return true;
       first.tables().Write(MixedHostedRows(), [](const absl::StatusOr<uint64_t>&) {});
       return false;
@@ -279,8 +280,8 @@ class MixedSim final : DefaultCluster {
     loop_.After(absl::Seconds(40) * rng_.Unit(), [this] {
       HostNode& node = *nodes_[rng_.Below(kMixedNodes)];
       if (!node.running()) return;
-      Inside(node).ApplyPolicy(
-          format("{}{}\n# {}\n", MixedPolicy(), options_.more_policy, ++counts_["policy changes"]));
+      Inside(node).ApplyPolicy(format("{}{}\n# {}\n", MixedPolicy(options_), options_.more_policy,
+                                      ++counts_["policy changes"]));
     });
   }
 

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-#include "node/replication/control/feature_level.h"
+#include "node/common/node_mutation.h"
 #include "tests/sim/default_cluster.h"
 #include "tests/sim/mixed_checker.h"
 
@@ -19,7 +19,8 @@ struct MixedSimOptions {
   uint64_t seed = 1;
   bool trace = false;
   // These show that each check can fail.
-  uint32_t level = node::kBuildLevels.max;
+  node::NodeMutation mutation = node::NodeMutation::kNone;
+  bool pause_when_refused = true;
   std::string more_policy = {};
   MixedChecks checks = {};
 };

@@ -136,11 +136,6 @@ void NodeSim::UsePartialSettings(uint64_t nodes) {
   cluster_->submission_memory_bytes = uint64_t{64} << 20;
   cluster_->policy_text = PartialFailure::Policy(partial_kind_);
   limit_max_ = PartialFailure::kConnectionsPerDestination;
-  if (options_.mutation == node::NodeMutation::kControlNotBridged) {
-    cluster_->speaks = [](NodeId) {
-      return node::LevelRange{1, node::LevelOf(node::Feature::kStoreOnlyControlLeader) - 1};
-    };
-  }
 }
 
 void NodeSim::DrawMembers() {
@@ -235,6 +230,7 @@ void NodeSim::BeginLevels() {
   weather_.level = absl::Milliseconds(static_cast<int64_t>(levels_luck_.Between(100, 1000)));
   levels_ = std::make_unique<MailLevels>(Shared(), levels_luck_.Next(), *mail_checker_, nodes_,
                                          cluster_->mutation);
+  cluster_->first_level = node::kFirstFeatureLevel;
   cluster_->speaks = [this](NodeId node) { return levels_->SpokenBy(node); };
 }
 

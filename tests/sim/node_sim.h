@@ -229,12 +229,12 @@ class NodeSim {
   Random disk_luck_;
   Random clock_luck_;
   bool clocks_drift_ = false;
-  std::unique_ptr<MailMembers> members_;     // Null: they stay.
-  std::unique_ptr<MailLevels> levels_;       // Null: one build.
-  std::unique_ptr<MailTables> tables_;       // Null: no tables.
-  std::unique_ptr<MailHosted> hosted_;       // Null: no hosted domain.
-  std::unique_ptr<PartialFailure> partial_;  // Null: random faults.
-  std::string pool_policy_;  // Empty until the cluster's feature level allows pools.
+  std::unique_ptr<MailMembers> members_;          // Null: they stay.
+  std::unique_ptr<MailLevels> levels_;            // Null: one build.
+  std::unique_ptr<MailTables> tables_;            // Null: no tables.
+  std::unique_ptr<MailHosted> hosted_;            // Null: no hosted domain.
+  std::unique_ptr<PartialFailure> partial_;       // Null: random faults.
+  std::string pool_policy_;                       // Empty until the cluster has begun.
   std::unique_ptr<MailSuppression> suppression_;  // Null: no bulk stream.
   bool healing_ = false;
   std::unique_ptr<MailRebuilds> rebuilds_;  // Null: none.

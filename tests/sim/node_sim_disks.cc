@@ -41,7 +41,6 @@ void NodeSim::SpoilDisk() {
 }
 
 void NodeSim::BeginRebuilds() {
-  cluster_->first_level = node::kBuildLevels.max;
   // A rebuild begins only while all other nodes run, so most faults are aimed at its later steps.
   for (absl::Duration* mean : {&weather_.crash, &weather_.outage, &weather_.bad}) *mean *= 4;
   const auto second_failure = [this] {

@@ -4,11 +4,6 @@
 #include "tests/sim/node_sim.h"
 
 namespace holdfast::raft_test {
-namespace {
-
-constexpr uint32_t kPoolsLevel = 3;
-
-}  // namespace
 
 void NodeSim::BeginPools() {
   cluster_->pools = true;
@@ -17,11 +12,7 @@ void NodeSim::BeginPools() {
     HostNode& host = AnyNode();
     if (!host.running() || host.stopping() || host.dying()) return BeginPools();
     auto& node = static_cast<MailNode&>(host.inside());
-    if (node.level().agreed() < kPoolsLevel) {
-      node.RaiseLevel();
-      host.AfterCall();
-      return BeginPools();
-    }
+    if (!node.level().HasMinimum()) return BeginPools();
     if (node::FindStream(node.state().policy.Current()->settings(), kPooledStream)) return;
     pool_policy_ = format(
         "streams {{ name: \"{}\" kind: TRANSACTIONAL pool: \"all\" }}\npools {{ name: \"all\"",

@@ -23,9 +23,6 @@ void NodeSim::DrawResets() {
   }
   resets_ = std::make_unique<HostResets>(Shared(), options_.seed, cluster);
   cluster_->has_dot_notes = true;
-  // These raise the level themselves.
-  if (levels_ != nullptr || tables_ != nullptr || suppression_ != nullptr || options_.pools) return;
-  cluster_->first_level = node::kBuildLevels.max;
 }
 
 }  // namespace holdfast::raft_test

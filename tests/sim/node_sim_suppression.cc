@@ -16,11 +16,7 @@ void NodeSim::BeginSuppression() {
     HostNode& host = AnyNode();
     if (!host.running() || host.stopping() || host.dying()) return BeginSuppression();
     auto& node = static_cast<MailNode&>(host.inside());
-    if (!node.level().Has(node::Feature::kTables)) {
-      node.RaiseLevel();
-      host.AfterCall();
-      return BeginSuppression();
-    }
+    if (!node.level().HasMinimum()) return BeginSuppression();
     if (node::FindStream(node.state().policy.Current()->settings(), kPooledStream)) return;
     pool_policy_ = format("streams {{ name: \"{}\" kind: BULK }}\n", kPooledStream);
     node.ApplyPolicy(DrawPolicy() + pool_policy_);

@@ -8,8 +8,8 @@ namespace holdfast::raft_test {
 // With a generator of its own, so that other seeds stay as they are.
 void NodeSim::DrawTables() {
   using Tables = NodeSimOptions::Tables;
-  // Also for pools and suppression. The other seeds use the newest level.
-  if (options_.seed % 3 == 1) cluster_->raised_level = node::LevelOf(node::Feature::kTables);
+  // These clusters are raised to the minimum level, and stay there.
+  if (options_.seed % 3 == 1) cluster_->first_level = node::kFirstFeatureLevel;
   const bool drawn = options_.seed >= NodeSimOptions::kTablesFromSeed && options_.seed % 20 == 3;
   if (options_.tables == Tables::kBySeed && !drawn) return;
   if (partial_kind_ != PartialKind::kNone) return;

@@ -24,7 +24,8 @@ class RefusalBugsTest : public testing::Test {
 };
 
 TEST_F(RefusalBugsTest, FindsBouncesAtABlockedAccount) {
-  ExpectErrorOnlyWith({.level = 4}, {.reply = "550 User has exceeded outgoing email quota"},
+  ExpectErrorOnlyWith({.pause_when_refused = false},
+                      {.reply = "550 User has exceeded outgoing email quota"},
                       "bounces without evidence");
 }
 
@@ -52,12 +53,13 @@ TEST_F(RefusalBugsTest, FindsAnEndlessSeriesOfUnknownRecipients) {
 }
 
 TEST_F(RefusalBugsTest, FindsACauseThatNothingNames) {
-  ExpectErrorOnlyWith({.level = 4}, {.reply = "450 Zukalo"}, "no record or problem");
+  ExpectErrorOnlyWith({.pause_when_refused = false}, {.reply = "450 Zukalo"},
+                      "no record or problem");
 }
 
 TEST_F(RefusalBugsTest, FindsAMissingDelayDsn) {
   ExpectErrorOnlyWith(
-      {.level = 4},
+      {.pause_when_refused = false},
       {.refused = Refused::kOneMessage, .stage = kDot, .reply = kSpam, .is_quiet = true},
       "one delay DSN");
 }

@@ -20,7 +20,7 @@ class RefusalSim final : DefaultCluster, RemoteScript {
     for (size_t server = 0; server <= RefusalScenario::kFallback + 1; ++server) remotes_.Add({});
     remotes_.Follow(*this);
     mail_.Watch([this](const queue::Event& event) { OnEvent(event); });
-    MakeNodes("mail_name: \"relay.test\"\noutbound { tls: TLS_NONE }\n", options.level);
+    MakeNodes("mail_name: \"relay.test\"\noutbound { tls: TLS_NONE }\n");
   }
   ~RefusalSim() override { StopAll(); }
 

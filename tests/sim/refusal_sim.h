@@ -15,7 +15,6 @@ namespace holdfast::raft_test {
 struct RefusalSimOptions {
   bool trace = false;
   // These show that the checks can fail.
-  uint32_t level = node::kBuildLevels.max;
   bool pause_when_refused = true;
   std::string more_policy = {};
 };

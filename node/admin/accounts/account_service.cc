@@ -60,8 +60,7 @@ void ShowAccount(const Account& account, admin::Account* shown) {
 
 class AccountService final : public AdminMethods<admin::Accounts> {
  public:
-  explicit AccountService(AccountServiceParts parts)
-      : AdminMethods(&parts.level), parts_(std::move(parts)) {}
+  explicit AccountService(AccountServiceParts parts) : parts_(std::move(parts)) {}
 
   HOLDFAST_ADMIN_METHOD(AccountAdd, Add);
   HOLDFAST_ADMIN_METHOD(AccountList, List);

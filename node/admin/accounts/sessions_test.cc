@@ -76,9 +76,8 @@ class ConsoleSessionsTest : public ::testing::Test {
   ManualClock clock_{absl::FromUnixSeconds(1'700'000'000)};
   RecordHolder records_;
   ApplyingGroups groups_{records_};
-  FeatureLevel level_{kBuildLevels, [](const absl::Status&) {}};
   SecretKeys keys_{FileWith("key", std::string(64, '7')), clock_};
-  RecordStore store_{{records_, keys_, groups_, level_, clock_, [] { return absl::OkStatus(); }}};
+  RecordStore store_{{records_, keys_, groups_, clock_, [] { return absl::OkStatus(); }}};
   AuthThrottle throttle_;
   PasswordLogin passwords_{{store_, throttle_, clock_, /*iterations=*/1}};
   ConsoleSessions sessions_{PartsWith("")};

@@ -55,9 +55,6 @@ struct AdminParts : NodeEnv {
   std::function<std::vector<Problem>()> more_problems;
   std::function<bool()> no_member_has_api;  // True only if it is certain.
 
-  // The caller, for a command whose application writes the audit entry. Older builds expect the
-  // name alone.
-  std::string ActorOf(const AdminCall& call) const;
   // Which nodes make delivery attempts now.
   AttemptMakers Makers() const;
 };

@@ -42,17 +42,17 @@ class ClusterHandlers {
 
   absl::Status Join(const AdminCall& call, const admin::ClusterJoinRequest& request,
                     admin::ClusterMembersResponse* response) const {
-    return parts_.cluster.Join(request, parts_.ActorOf(call), call.deadline, response);
+    return parts_.cluster.Join(request, call.Audited(), call.deadline, response);
   }
 
   absl::Status Remove(const AdminCall& call, const admin::ClusterRemoveRequest& request,
                       admin::ClusterMembersResponse* response) const {
-    return parts_.cluster.Remove(request, parts_.ActorOf(call), call.deadline, response);
+    return parts_.cluster.Remove(request, call.Audited(), call.deadline, response);
   }
 
   absl::Status RaiseLevel(const AdminCall& call, const admin::ClusterRaiseLevelRequest& request,
                           admin::ClusterRaiseLevelResponse* response) const {
-    return parts_.cluster.RaiseLevel(request, parts_.ActorOf(call), call.deadline, response);
+    return parts_.cluster.RaiseLevel(request, call.Audited(), call.deadline, response);
   }
 
   absl::Status Drain(const AdminCall& call, const admin::NodeDrainRequest& request,
@@ -75,7 +75,6 @@ class ClusterHandlers {
   // An empty `detail` deletes the entry that has the same `begun`. A failure is ignored, because a
   // node may have to be drained while the control group has no quorum.
   void Audit(const AdminCall& call, absl::Time begun, std::string detail) const {
-    if (parts_.cluster.feature_level() < LevelOf(Feature::kAuditNotes)) return;
     (void)WriteAudit(parts_.groups, parts_.clock,
                      {call.Audited(), call.action, "", std::move(detail), begun},
                      std::min(call.deadline, parts_.clock.Now() + kNoteTime));

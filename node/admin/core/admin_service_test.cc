@@ -16,7 +16,6 @@
 
 #include "base/status.h"
 #include "node/admin/core/admin_methods.h"
-#include "node/replication/control/feature_level.h"
 #include "proto/admin.grpc.pb.h"
 #include "proto/maintenance.grpc.pb.h"
 #include "tests/testing/admin/fake_admin.h"
@@ -149,11 +148,9 @@ TEST_F(AdminServiceTest, TheLevelIsRaisedForAReasonOnly) {
   EXPECT_EQ(backend_.calls()[0].verb, "cluster raise-level 3 all nodes are new");
 }
 
-// CertificateRevoke declares level 3, an optional reason and an audit action.
+// CertificateRevoke declares an optional reason and an audit action.
 class EchoingRevocations final : public AdminMethods<admin::Revocations> {
  public:
-  explicit EchoingRevocations(const FeatureLevel* level) : AdminMethods(level) {}
-
   HOLDFAST_ADMIN_METHOD(CertificateRevoke, Echo);
 
  private:
@@ -163,9 +160,8 @@ class EchoingRevocations final : public AdminMethods<admin::Revocations> {
   }
 };
 
-TEST_F(AdminServiceTest, TheDeclaredLevelAndTheReasonAreCheckedBeforeTheHandlerRuns) {
-  FeatureLevel level(kBuildLevels, nullptr);
-  EchoingRevocations revocations(&level);
+TEST_F(AdminServiceTest, TheReasonIsCheckedBeforeTheHandlerRuns) {
+  EchoingRevocations revocations;
   const auto service = AdminService::Start(settings_, {&revocations}).value();
   const auto revoke = [&](const std::string& reason) {
     admin::CertificateRevokeRequest request;
@@ -175,9 +171,6 @@ TEST_F(AdminServiceTest, TheDeclaredLevelAndTheReasonAreCheckedBeforeTheHandlerR
         ->CertificateRevoke(Context().get(), request, &response)
         .error_message();
   };
-  level.Agree(2);
-  EXPECT_EQ(revoke("lost"), "needs feature level 3: holdfast cluster raise-level");
-  level.Agree(3);
   EXPECT_EQ(revoke("a\nb"), "a reason must be printable text");
   EXPECT_EQ(revoke(""), "cert revoke: ");
   EXPECT_EQ(revoke("lost"), "cert revoke: lost");

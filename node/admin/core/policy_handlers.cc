@@ -192,7 +192,7 @@ absl::Status PolicyHandlers::Apply(const AdminCall& call, const admin::PolicyApp
   command::SetPolicy& set = *command.mutable_set_policy();
   set.set_expected_version(expected);
   set.set_policy_text(text);
-  set.set_actor(parts_.ActorOf(call));
+  set.set_actor(call.Audited());
   set.set_comment(request.comment());
   set.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   const raft::ProposeResult result = ProposeAndWait(parts_.groups, parts_.clock, kControlGroup,

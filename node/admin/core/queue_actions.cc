@@ -47,10 +47,6 @@ uint32_t StateVersionOf(const Groups& groups, GroupId group) {
   return queue::ReadStateVersion(GroupReader(*groups.Rows(group))).value_or(0);
 }
 
-bool KeepsDeadLetters(const Groups& groups, GroupId group) {
-  return StateVersionOf(groups, group) >= queue::kDeadLetterStateVersion;
-}
-
 // The messages of each command: whole neighbours in one group, at most `size_max`.
 template <typename Message>
 std::vector<std::span<const Message>> SplitIntoCommands(std::span<const Message> rest,
@@ -219,10 +215,8 @@ command::Bounce QueueHandlers::BounceOf(const ChosenMessage& message, const Admi
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
   MarkWithheldDsns(message.view.row.envelope(), facts, *policy, &bounce);
   StampKeepPeriods(message.view.row.envelope(), *policy, &bounce);
-  if (KeepsDeadLetters(parts_.groups, message.group)) {
-    StampDeadLetters(message.view.row.envelope(), *policy, &bounce);
-    if (HasLostContent(message)) bounce.clear_keep_seconds();
-  }
+  StampDeadLetters(message.view.row.envelope(), *policy, &bounce);
+  if (HasLostContent(message)) bounce.clear_keep_seconds();
   for (MadeNotice& made : writer.Make(message.view, facts, *policy, now)) {
     command::Enqueue& enqueue = *bounce.add_notices()->mutable_enqueue();
     enqueue = made.enqueue;
@@ -266,7 +260,6 @@ command::Command QueueHandlers::ActionCommand(QueueAction action,
       break;
     case QueueAction::kRemove:
       fill(command.mutable_remove());
-      if (!KeepsDeadLetters(parts_.groups, message.group)) break;
       if (request.purge() || HasLostContent(message)) {
         // A purge that names no recipients also erases the dead letters of the others.
         command.mutable_remove()->set_purge(choice.names_recipients || !choice.spares_others ||
@@ -307,10 +300,10 @@ absl::Status QueueHandlers::Act(const AdminCall& call, admin::QueueActionRequest
   const bool changes =
       std::ranges::any_of(chosen, [](const auto& one) { return !one.choice.recipients.empty(); });
   AuditNote note{call.Audited(), call.action, request.reason(), "", {}};
-  if (changes && parts_.cluster.feature_level() >= LevelOf(Feature::kAuditNotes)) {
+  if (changes) {
     if (run.begun_us == 0) run.begun_us = absl::ToUnixMicros(parts_.clock.Now());
     note.begun = absl::FromUnixMicros(run.begun_us);
-    note.objects = EncodeAuditObjects(NamedMessages(request), parts_.cluster.feature_level());
+    note.objects = EncodeAuditObjects(NamedMessages(request));
     note.detail = run.Detail(ChoiceText(request), chosen.size());
     const absl::Status noted = WriteAudit(parts_.groups, parts_.clock, note, call.deadline);
     if (!noted.ok()) {
@@ -320,9 +313,8 @@ absl::Status QueueHandlers::Act(const AdminCall& call, admin::QueueActionRequest
       return Annotate(noted, "nothing was changed, because the audit log cannot be written");
     }
   }
-  const auto is_kept = [this](const FoundMessage& one) {
-    return !one.view.row.envelope().has_variables() && !HasLostContent(one) &&
-           KeepsDeadLetters(parts_.groups, one.group);
+  const auto is_kept = [](const FoundMessage& one) {
+    return !one.view.row.envelope().has_variables() && !HasLostContent(one);
   };
   if (action == QueueAction::kRemove && !request.purge() && std::ranges::any_of(chosen, is_kept)) {
     response->set_kept_seconds(parts_.policy.Current()->settings().dead_letters.removed_seconds());

@@ -134,8 +134,8 @@ void AddDeferred(const AdminParts& parts, const admin::QueueSummaryResponse& que
     use.set_destination(row.destination());
     use.set_kind(admin::DESTINATION);
     use.set_limit(LimitsOf(*policy, row.destination()).concurrency_max);
-    use.set_limit_per_address(CountsPerAddress(
-        *policy, parts.level, policy->RouteFor(row.destination()), row.destination()));
+    use.set_limit_per_address(
+        CountsPerAddress(*policy, policy->RouteFor(row.destination()), row.destination()));
     use.set_queued_recipients(row.total());
     use.set_last_deferral(deferral);
     if (!use.waits_for().empty()) continue;

@@ -155,7 +155,7 @@ void Doctor::CheckLogins(Diagnosis* out) const {
         {Verdict::kWarn,
          "login",
          format("the user name for {}:{} equals its password, and viewers can read the policy; "
-                "replace `user` with `user_secret: \"{}\"` (feature level 6), and then change "
+                "replace `user` with `user_secret: \"{}\"`, and then change "
                 "the token, because earlier policy versions keep it",
                 route.host, route.port, name),
          {}},

@@ -235,6 +235,16 @@ void DiagnoseCluster(const admin::ClusterStatusResponse& cluster, absl::Time now
   const Headline headline = HeadlineOf(cluster, now);
   out->Add("cluster", {verdict_of(headline.mood), "state", headline.text, {}},
            "holdfast cluster status");
+  if (cluster.feature_level_possible() > cluster.feature_level()) {
+    out->Add("cluster",
+             {Verdict::kWarn,
+              "level",
+              format("all nodes support feature level {}, but the cluster is at {} and lacks the "
+                     "newer features; raise it when you are sure that you will not downgrade",
+                     cluster.feature_level_possible(), cluster.feature_level()),
+              {}},
+             "holdfast cluster raise-level");
+  }
   admin::OverviewResponse view;
   SummarizeNodes(cluster, now, &view);
   std::set<std::string> down;

@@ -53,13 +53,13 @@ struct MemberFacts {
   std::string version;
   bool silent = false;
   bool store_only = false;
-  std::optional<peer_call::Ports> ports;  // Absent if it is silent, or its version sends none.
+  std::optional<peer_call::Ports> ports;  // Absent if it is silent.
   std::string peer_address = {};
 };
 
 // ---- From what every node knows
 
-// Quorum, and the state and warnings of each node.
+// Quorum, the feature level, and the state and warnings of each node.
 void DiagnoseCluster(const admin::ClusterStatusResponse& cluster, absl::Time now, Diagnosis* out);
 // Nodes that differ in version, ports or TLS.
 void DiagnoseDifferences(const std::vector<MemberFacts>& members, Diagnosis* out);

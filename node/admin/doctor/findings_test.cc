@@ -92,6 +92,19 @@ TEST_F(FindingsTest, AnMxListenerOnLoopbackCountsOnlyInATrial) {
   EXPECT_FALSE(FindMissingMx(members));
 }
 
+TEST_F(FindingsTest, AnUnraisedFeatureLevelIsAWarning) {
+  admin::ClusterStatusResponse cluster;
+  cluster.set_feature_level(7);
+  for (const uint32_t possible : {7, 8}) {
+    cluster.set_feature_level_possible(possible);
+    Diagnosis found;
+    DiagnoseCluster(cluster, absl::UnixEpoch(), &found);
+    EXPECT_EQ(std::ranges::count(found.findings(), "holdfast cluster raise-level",
+                                 &admin::DoctorFinding::command),
+              possible - 7);
+  }
+}
+
 TEST_F(FindingsTest, OlderAndSilentNodesAreNotSaidToLackPorts) {
   EXPECT_EQ(Compare({3, "", "0.3.0", false, false, std::nullopt}), "warn version cluster;");
   EXPECT_EQ(Compare({3, "", "", true, false, std::nullopt}), "");

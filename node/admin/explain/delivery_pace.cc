@@ -238,10 +238,9 @@ std::map<std::string, QueuedLimit> LimitsOfQueuedMail(const NodeEnv& env, ShareE
   return limits;
 }
 
-bool CountsPerAddress(const PolicySnapshot& policy, const FeatureLevel& level,
-                      const RouteSettings& route, const std::string& destination) {
-  return level.Has(Feature::kAdaptiveLimits) && route.kind == NextHopKind::kMx &&
-         !policy.DestinationFor(destination).has_connections_max;
+bool CountsPerAddress(const PolicySnapshot& policy, const RouteSettings& route,
+                      const std::string& destination) {
+  return route.kind == NextHopKind::kMx && !policy.DestinationFor(destination).has_connections_max;
 }
 
 }  // namespace holdfast::node

@@ -44,7 +44,7 @@ std::map<std::string, QueuedLimit> LimitsOfQueuedMail(const NodeEnv& env, ShareE
                                                       absl::Duration timeout);
 
 // Whether the destination's connection limit counts for each source address, or for the cluster.
-bool CountsPerAddress(const PolicySnapshot& policy, const FeatureLevel& level,
-                      const RouteSettings& route, const std::string& destination);
+bool CountsPerAddress(const PolicySnapshot& policy, const RouteSettings& route,
+                      const std::string& destination);
 
 }  // namespace holdfast::node

@@ -13,9 +13,7 @@ constexpr absl::Duration kScrubCallTimeout = absl::Seconds(10);
 
 admin::NodeScrub ScrubOfAnswer(NodeId node, const absl::StatusOr<peer_call::Answer>& answer) {
   admin::NodeScrub scrub;
-  if (absl::IsUnimplemented(answer.status())) {
-    scrub.set_error("its version has no scrub; upgrade it");
-  } else if (!answer.ok()) {
+  if (!answer.ok()) {
     scrub.set_error(ScrubText(format("it does not answer: {}", Message(answer.status()))));
   } else if (!scrub.ParseFromString(answer->scrub().report())) {
     scrub.Clear();

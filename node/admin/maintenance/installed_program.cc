@@ -26,9 +26,6 @@ namespace {
 constexpr absl::Duration kRunTimeMax = absl::Seconds(20);
 // It becomes a gRPC status, which travels in a header of limited size.
 constexpr size_t kOutputBytesMax = 2000;
-// Builds that support this level have the option --feature-level. Older ones fail on it, as they
-// should in such a cluster.
-constexpr uint32_t kLevelOptionSince = 3;
 
 // False: the program did not close its output in time.
 bool ReadOutput(int pipe, std::string* output) {
@@ -101,7 +98,7 @@ absl::Status CheckInstalledProgram(const std::string& version, const std::string
   HOLDFAST_RETURN_IF_ERROR(
       Annotate(OutputOf(check).status(), format("version {} refuses the node file", *installed)));
   check.push_back(format("--feature-level={}", feature_level));
-  if (feature_level < kLevelOptionSince || OutputOf(check).ok()) return absl::OkStatus();
+  if (OutputOf(check).ok()) return absl::OkStatus();
   return MakeStatus(absl::StatusCode::kFailedPrecondition,
                     "version {} does not support the cluster's feature level {}", *installed,
                     feature_level);

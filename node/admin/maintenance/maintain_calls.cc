@@ -25,10 +25,6 @@ absl::Status RunMaintainCall(const MaintainHandler& handler, const peer_call::Ma
 }
 
 absl::Status UnansweredMaintain(uint64_t node, const absl::Status& status) {
-  if (absl::IsUnimplemented(status)) {
-    return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                      "node {} runs an older release; use the command line on that node", node);
-  }
   const bool did_nothing = absl::IsUnavailable(status) || absl::IsResourceExhausted(status);
   return MakeStatus(
       did_nothing ? absl::StatusCode::kFailedPrecondition : absl::StatusCode::kDeadlineExceeded,

@@ -67,12 +67,10 @@ auto MembershipOf(const NodeSettings& node) {
 
 class MaintenanceService final : public AdminMethods<admin::Maintenance> {
  public:
-  explicit MaintenanceService(MaintenanceParts parts)
-      : AdminMethods(&parts.level), parts_(std::move(parts)) {
+  explicit MaintenanceService(MaintenanceParts parts) : parts_(std::move(parts)) {
     parts_.duties.Add({.name = "own_rebuild",
                        .context = parts_.blocking,
                        .interval = absl::Seconds(5),
-                       .feature = Feature::kRebuilds,
                        .pass = [this](const DutyPass& pass) { RebuildIfNeeded(pass); }});
     AddPeerAddressDuty(parts_);
     AddMemberDuty(parts_, std::bind_front(&MaintenanceService::RestartForTrial, this));
@@ -141,7 +139,8 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
   }
 
   absl::Status HoldLock(const AdminCall& call, const std::string& token) {
-    if (!parts_.level.Has(Feature::kRestartLock)) return absl::OkStatus();
+    // A node that waits for the raise can propose nothing, and must be able to go back.
+    if (!parts_.level.HasMinimum()) return absl::OkStatus();
     admin::RestartLockRequest request;
     request.set_token(token);
     request.set_seconds(kDrainLockSeconds);
@@ -226,7 +225,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
   }
 
   absl::Status Audit(const AdminCall& call, std::string_view detail = "") {
-    if (!parts_.level.Has(Feature::kAuditNotes)) return absl::OkStatus();
+    if (!parts_.level.HasMinimum()) return absl::OkStatus();
     return WriteAudit(
         parts_.groups, parts_.clock,
         {call.Audited(), call.action, call.reason,
@@ -294,7 +293,6 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
       call.action = "node delete-store";
       return DeleteNamedStore(call, asked.store(), asked.dry_run(), response);
     }
-    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kRebuilds));
     admin::NodeRebuildRequest request;
     request.set_reason(asked.reason());
     request.set_again(asked.again());

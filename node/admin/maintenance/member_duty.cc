@@ -75,7 +75,7 @@ class MemberDuty {
   bool IsActive(const RecordSnapshot& records) const {
     const bool has_tls = parts_.settings.cluster && parts_.settings.cluster->tls;
     return parts_.has_started && parts_.has_started() && !parts_.health.removed() &&
-           parts_.level.agreed() >= kMemberSettingsLevel &&
+           parts_.level.HasMinimum() &&
            (has_tls || !records.All(kMemberKind).empty() || ReadServicesCopy(parts_.config_file));
   }
 
@@ -221,7 +221,7 @@ void DescribeMember(const MaintenanceParts& parts, admin::MemberReport* report) 
   report->set_store_only(parts.settings.store_only);
   report->set_file(NodeFieldsText(MemberFieldsOf(OwnNodeFile(parts))));
   report->set_running(NodeFieldsText(MemberFieldsOf(parts.config_text)));
-  report->set_unsupervised(parts.level.agreed() >= kClusterPortsLevel && !CheckSupervised().ok());
+  report->set_unsupervised(!CheckSupervised().ok());
   report->clear_next();
   if (!report->unsupervised()) return;
   const admin::MemberSettings saved = ReadMemberFile(parts.settings.data_dir).settings();

@@ -72,7 +72,7 @@ ClusterIdentity IdentityOfSenders(const admin::JoinCheckRequest& request, smtp::
 class MemberService final : public AdminMethods<admin::Members> {
  public:
   MemberService(MaintenanceParts parts, const DomainWatch& domains)
-      : AdminMethods(&parts.level), parts_(std::move(parts)), domains_(domains) {}
+      : parts_(std::move(parts)), domains_(domains) {}
 
   HOLDFAST_ADMIN_METHOD(MemberList, List);
   HOLDFAST_ADMIN_METHOD(MemberSet, Set);
@@ -97,11 +97,6 @@ class MemberService final : public AdminMethods<admin::Members> {
     HOLDFAST_RETURN_IF_ERROR(CheckMemberSettings(request.settings()));
     if (request.settings().empty() && !request.has_services())
       return absl::InvalidArgumentError("the request has neither services nor settings");
-    if (parts_.level.agreed() < kClusterPortsLevel &&
-        (HasDualStackListener(request.services()) ||
-         std::ranges::any_of(request.settings(), HasDualStackListener,
-                             &admin::MemberSettings::services)))
-      return absl::FailedPreconditionError("a listener on `*:PORT` needs feature level 6");
     if (request.check_only()) {
       return parts_.record_store.Change({EditWith(kCheckRecord, request)},
                                         {call.Audited(), std::string(kUpkeepVerb), "", ""},

@@ -13,8 +13,7 @@ namespace {
 
 class RevocationService final : public AdminMethods<admin::Revocations> {
  public:
-  RevocationService(RecordStore& records, const FeatureLevel& level)
-      : AdminMethods(&level), records_(records) {}
+  explicit RevocationService(RecordStore& records) : records_(records) {}
 
   HOLDFAST_ADMIN_METHOD(CertificateRevoke, Revoke);
   HOLDFAST_ADMIN_METHOD(RevocationList, List);
@@ -62,9 +61,8 @@ class RevocationService final : public AdminMethods<admin::Revocations> {
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> MakeRevocationService(RecordStore& records,
-                                                     const FeatureLevel& level) {
-  return std::make_unique<RevocationService>(records, level);
+std::unique_ptr<grpc::Service> MakeRevocationService(RecordStore& records) {
+  return std::make_unique<RevocationService>(records);
 }
 
 }  // namespace holdfast::node

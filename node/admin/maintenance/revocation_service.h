@@ -14,7 +14,6 @@ class Service;
 
 namespace holdfast::node {
 
-std::unique_ptr<grpc::Service> MakeRevocationService(RecordStore& records,
-                                                     const FeatureLevel& level);
+std::unique_ptr<grpc::Service> MakeRevocationService(RecordStore& records);
 
 }  // namespace holdfast::node

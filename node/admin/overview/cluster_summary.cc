@@ -121,18 +121,11 @@ std::string Tolerance(const Votes& votes, const FaultTolerance& tolerance) {
                                  : "Another failure would lose quorum.";
 }
 
-// What the node says about itself. A node of 0.4.0 sends only sentences, which get no remedy.
+// What the node says about itself.
 std::vector<Problem> ReportedProblems(const admin::ClusterNode& node) {
   std::vector<Problem> all;
   for (const admin::NodeProblem& one : node.problems())
     all.push_back(ProblemOfNode(node.node_id(), one));
-  if (!all.empty()) return all;
-  const std::string id = std::to_string(node.node_id());
-  if (!node.cannot_lead().empty())
-    all.push_back({Problem::kNodeUnavailable, id, "cannot lead: " + node.cannot_lead()});
-  for (const std::string& warning : node.warnings()) {
-    if (warning != node.cannot_lead()) all.push_back({Problem::kOther, id, warning});
-  }
   return all;
 }
 

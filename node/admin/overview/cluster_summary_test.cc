@@ -153,17 +153,6 @@ TEST(ClusterSummaryTest, ABrokenLinkLooksTheSameFromItsEndsAndFromOutside) {
   }
 }
 
-TEST(ClusterSummaryTest, AWarningOfAnOlderNodeIsShownWithoutARemedy) {
-  admin::ClusterStatusResponse cluster = Cluster({kUp, kUp, kUp});
-  cluster.mutable_nodes(1)->add_warnings("it expires. See `holdfast cert renew x`");
-  admin::OverviewResponse response;
-  SummarizeNodes(cluster, kNow, &response);
-  ASSERT_EQ(response.concerns_size(), 1);
-  EXPECT_EQ(response.concerns(0).subject(), "node 2");
-  EXPECT_EQ(response.concerns(0).text(), cluster.nodes(1).warnings(0));
-  EXPECT_EQ(response.concerns(0).command(), "");
-}
-
 TEST(ClusterSummaryTest, CountsGroupsWithoutALeader) {
   admin::ClusterStatusResponse cluster = Cluster({kUp, kUp, kUp});
   cluster.add_groups()->set_group(1);

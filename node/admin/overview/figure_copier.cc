@@ -16,7 +16,6 @@ constexpr absl::Duration kCopyBackoffMax = absl::Minutes(10);
 }  // namespace
 
 void FigureCopier::Tick() {
-  if (!parts_.level.Has(Feature::kFigureCopies)) return;
   const absl::Duration now = parts_.clock.SinceBoot();
   if (attempt_) {
     const TrafficStats::Merge result = Advance(now);

@@ -1,6 +1,6 @@
 // node/admin/overview/figure_copier.h
 // FigureCopier completes a node's traffic statistics from its peers. It asks each of them once
-// after startup, and again whenever the node has missed events. Requires feature level 4.
+// after startup, and again whenever the node has missed events.
 //
 // Threads:  one. Lifetime: everything in Parts outlives it; a call to a peer may too.
 // Errors:   a peer whose copy fails is asked again, at growing intervals.
@@ -26,7 +26,6 @@ class FigureCopier {
   struct Parts {
     TrafficStats& stats;
     Peers& peers;
-    const FeatureLevel& level;
     const Clock& clock;
   };
 

@@ -90,7 +90,7 @@ void OverviewCache::Run() {
   absl::Duration next_save = clock_.SinceBoot() + kSaveInterval;
   maker_.NoteTraffic();
   parts_.figures.Recall(parts_.history);
-  FigureCopier copier({parts_.figures, parts_.maker.peers, parts_.maker.level, clock_});
+  FigureCopier copier({parts_.figures, parts_.maker.peers, clock_});
   while (true) {
     const Due due = Await(clock_.SinceBoot() + kTrafficInterval);
     if (due.stop) return;

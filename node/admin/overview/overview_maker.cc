@@ -268,8 +268,7 @@ void OverviewMaker::SummarizeHosted(absl::Time now, std::vector<DestinationFacts
   const OutageStatus& outages = parts_.outages;
   std::vector<PrimarySummary> primaries = outages.Primaries();
   for (PrimarySummary& one : primaries) {
-    if (one.state == "up" && !one.was_reached && parts_.level.Has(Feature::kPrimaryFaults))
-      one.state = "not contacted yet";
+    if (one.state == "up" && !one.was_reached) one.state = "not contacted yet";
   }
   SummarizePrimaries(primaries, outages.SuspectsNetwork(), now, response);
   std::set<std::string_view> down;

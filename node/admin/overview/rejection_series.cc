@@ -147,9 +147,8 @@ void AddRejections(const std::map<NodeId, absl::StatusOr<peer_call::Answer>>& an
     figures::SavedRejections counts;
     if (!answer.ok() || !counts.ParseFromString(answer->rejection_series().counts())) {
       response->set_rejections_incomplete(true);
-      response->add_notes(format("The rejections of node {} are missing: {}.", node.value(),
-                                 absl::IsUnimplemented(answer.status()) ? "it runs an older version"
-                                                                        : "it does not answer"));
+      response->add_notes(
+          format("The rejections of node {} are missing: it does not answer.", node.value()));
       continue;
     }
     AddToPoints(counts, response);

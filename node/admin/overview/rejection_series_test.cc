@@ -68,14 +68,6 @@ TEST_F(RejectionSeriesTest, TheTimeBeforeCountingBeganIsUnknown) {
   EXPECT_TRUE(response.rejections_incomplete());
 }
 
-TEST_F(RejectionSeriesTest, AnOlderNodeIsNamed) {
-  counts_.Count(now_, "a_future_reason", false);
-  const admin::SeriesResponse response = Last(absl::Hours(1), 60, absl::UnimplementedError(""));
-  EXPECT_EQ(response.rejections(0).description(), "a_future_reason");
-  EXPECT_TRUE(response.rejections_incomplete());
-  EXPECT_EQ(response.notes(0), "The rejections of node 2 are missing: it runs an older version.");
-}
-
 TEST_F(RejectionSeriesTest, KeepsThirtyDaysInBoundedSpace) {
   for (int minutes = 40 * 24 * 60; minutes >= 0; minutes -= 10) {
     counts_.Count(now_ - absl::Minutes(minutes), "loop", false);

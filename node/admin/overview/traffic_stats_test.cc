@@ -146,12 +146,11 @@ TEST_F(TrafficStatsTest, ACopyIsMergedExactlyWhileMailFlows) {
   EXPECT_EQ(fresh.TryMerge(CopyOf(peer)), Merge::kFailed);
 }
 
-TEST_F(TrafficStatsTest, APeerIsAskedFromLevel4OnUntilItAnswersAndAgainAfterAMiss) {
+TEST_F(TrafficStatsTest, APeerIsAskedUntilItAnswersAndAgainAfterAMiss) {
   TrafficStats stats(path_, {{kGroup, 0}}, clock_);
   stats.Recall(nullptr);
   FakePeers peers({NodeId(2)});
-  FeatureLevel level(kBuildLevels, nullptr);
-  FigureCopier copier({stats, peers, level, clock_});
+  FigureCopier copier({stats, peers, clock_});
   const auto asks = [&] {
     for (int i = 0; i < 10; ++i) {
       clock_.Advance(absl::Seconds(1));
@@ -159,8 +158,6 @@ TEST_F(TrafficStatsTest, APeerIsAskedFromLevel4OnUntilItAnswersAndAgainAfterAMis
     }
     return peers.calls.size() == 1;
   };
-  EXPECT_FALSE(asks());
-  level.Agree(4);
   ASSERT_TRUE(asks());
   peers.Answer(absl::UnavailableError("starting"));
   ASSERT_TRUE(asks());

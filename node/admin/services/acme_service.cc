@@ -21,16 +21,13 @@ constexpr absl::Duration kRegistrationTimeout = absl::Seconds(15);
 
 // The order records that change with the account.
 std::map<std::string, record::AcmeOrder> OrdersAfterEnable(const AcmeCluster& before,
-                                                           const record::AcmeAccount& account,
-                                                           const FeatureLevel& level) {
+                                                           const record::AcmeAccount& account) {
   std::map<std::string, record::AcmeOrder> orders = before.orders;
   const bool other_ca = account.directory() != before.account.directory();
   for (const AcmeCertificate& one : before.certificates) {
     if (!other_ca || one.ordered_for.empty()) continue;
     record::AcmeOrder& order = orders[one.ordered_for];
-    if (!order.requested() && level.Has(Feature::kAcmePreviousDirectory)) {
-      order.set_previous_directory(before.account.directory());
-    }
+    if (!order.requested()) order.set_previous_directory(before.account.directory());
   }
   for (auto& [name, order] : orders) {
     order.clear_retry_us();  // The new settings may have removed the cause.
@@ -138,8 +135,7 @@ class AcmeService final : public AdminMethods<admin::Acme> {
     return Retried([&]() -> absl::Status {
       const std::shared_ptr<const RecordSnapshot> latest = parts_.record_store.Current();
       std::vector<RecordEdit> edits = {edit};
-      for (const auto& [name, order] :
-           OrdersAfterEnable(parts_.acme.ClusterOf(*latest), account, parts_.level)) {
+      for (const auto& [name, order] : OrdersAfterEnable(parts_.acme.ClusterOf(*latest), account)) {
         HOLDFAST_ASSIGN_OR_RETURN(edits.emplace_back(),
                                   AcmeEditOf(parts_.record_store, *latest, kAcmeOrderKind, name));
         edits.back().open = order.SerializeAsString();

@@ -45,8 +45,7 @@ absl::StatusOr<std::set<std::string>> ScopesOf(const admin::ApiKeyAddRequest& re
 
 class ApiKeyService final : public AdminMethods<admin::ApiKeys> {
  public:
-  explicit ApiKeyService(const ApiKeyServiceParts& parts)
-      : AdminMethods(&parts.level), parts_(parts) {}
+  explicit ApiKeyService(const ApiKeyServiceParts& parts) : parts_(parts) {}
 
   HOLDFAST_ADMIN_METHOD(ApiKeyAdd, Add);
   HOLDFAST_ADMIN_METHOD(ApiKeyList, List);

@@ -156,7 +156,7 @@ absl::StatusOr<admin::Backup> BackupService::Collect(bool with_tables,
     *backup.add_records() = BackupOf(row);
     if (std::string key = SecretsKeyOf(row.value); !key.empty()) keys.insert(std::move(key));
   }
-  if (backup.feature_level() >= kMemberSettingsLevel) AddMembersRecord(parts_.members(), &backup);
+  AddMembersRecord(parts_.members(), &backup);
   backup.mutable_secrets_keys()->Assign(keys.begin(), keys.end());
   FillAudit(&backup);
   if (with_tables) HOLDFAST_RETURN_IF_ERROR(ListBackupTables(parts_.tables.reader(), &backup));
@@ -240,7 +240,6 @@ absl::Status BackupService::Restore(const AdminCall& call,
                                     const admin::BackupRestoreRequest& request,
                                     const admin::Backup& backup, const RowSource& read_rows,
                                     admin::BackupRestoreResponse* response) const {
-  HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kRecords));
   HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/false));
   PolicySettings policy;
   HOLDFAST_RETURN_IF_ERROR(CheckBackup(backup, &policy));
@@ -359,7 +358,7 @@ absl::Status BackupService::CarryOut(const AdminCall& call, const std::string& r
     std::vector<AuditObject> objects;
     for (const command::RecordChange& one : set.changes())
       objects.push_back({one.kind(), one.name(), !one.has_value()});
-    set.set_objects(EncodeAuditObjects(objects, parts_.level.agreed()));
+    set.set_objects(EncodeAuditObjects(objects));
     set.set_detail(
         commands.size() == 1 ? what : format("{}, part {} of {}", what, i + 1, commands.size()));
     const absl::Status done = ProposeAndWait(parts_.groups, parts_.clock, kControlGroup,

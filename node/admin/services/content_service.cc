@@ -19,8 +19,7 @@ constexpr size_t kPieceBytes = 256 << 10;
 
 class ContentService final : public AdminMethods<admin::Looks> {
  public:
-  explicit ContentService(const ContentServiceParts& parts)
-      : AdminMethods(&parts.level), parts_(parts) {}
+  explicit ContentService(const ContentServiceParts& parts) : parts_(parts) {}
 
   HOLDFAST_ADMIN_METHOD(QueueCat, Cat);
   HOLDFAST_ADMIN_METHOD(QueueImport, Import);
@@ -43,12 +42,9 @@ class ContentService final : public AdminMethods<admin::Looks> {
     HOLDFAST_ASSIGN_OR_RETURN(const FoundMessage found,
                               parts_.queue.FindFresh(call, request.queue_id(), &late));
     const AuditNote note{
-        call.Audited(),
-        call.action,
-        request.reason(),
-        format("{}{}", request.queue_id(), request.body() ? " --body" : ""),
-        parts_.clock.Now(),
-        EncodeAuditObjects({{"message", request.queue_id()}}, parts_.level.agreed())};
+        call.Audited(),     call.action,
+        request.reason(),   format("{}{}", request.queue_id(), request.body() ? " --body" : ""),
+        parts_.clock.Now(), EncodeAuditObjects({{"message", request.queue_id()}})};
     HOLDFAST_RETURN_IF_ERROR(
         Annotate(WriteAudit(parts_.groups, parts_.clock, note, call.deadline),
                  "the message is not shown, because the audit log cannot be written"));

@@ -127,8 +127,7 @@ class DebugViewer {
 
 class DebugService final : public AdminMethods<admin::Debug> {
  public:
-  explicit DebugService(const DebugServiceParts& parts)
-      : AdminMethods(&parts.level), parts_(parts) {}
+  explicit DebugService(const DebugServiceParts& parts) : parts_(parts) {}
 
   HOLDFAST_ADMIN_METHOD(Dialogues, Follow);
 

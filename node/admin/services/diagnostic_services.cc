@@ -13,8 +13,8 @@ namespace holdfast::node {
 
 void AddDiagnosticServices(const DiagnosticParts& parts,
                            std::vector<std::unique_ptr<grpc::Service>>* services) {
-  const StoredMail mail({parts, parts.host, parts.store,
-                         UnsubscribeUrlsOf(parts.relay.queues(), parts.policy, parts.level)});
+  const StoredMail mail(
+      {parts, parts.host, parts.store, UnsubscribeUrlsOf(parts.relay.queues(), parts.policy)});
   const RouteExplainer explainer({parts, parts.relay.queues(), parts.dkim});
   ServePaces(parts, parts.relay.queues().shares(), parts.room.gate());
   const FreshRows fresh = FreshRowsOf(parts);

@@ -56,7 +56,6 @@ void AddSuppressionWidening(SuppressionFrontend& frontend, const ControlMachine&
   frontend.parts().duties.Add({.name = "earlier_suppressions",
                                .context = frontend.parts().background,
                                .interval = kWideningInterval,
-                               .feature = Feature::kAuditObjects,
                                .leader_of = kControlGroup,
                                .pass = run});
 }

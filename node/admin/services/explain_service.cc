@@ -153,9 +153,8 @@ void AddSuppressionLine(const ExplainServiceParts& parts, const admin::ExplainRe
     mail.bulk = stream->bulk;
   }
   const std::shared_ptr<const RecordSnapshot> records = parts.records.Current();
-  const auto row =
-      FindSuppression(parts.tables.reader(), question.recipient, mail,
-                      {*policy, *records, parts.level.Has(Feature::kOptOuts)}, parts.clock.Now());
+  const auto row = FindSuppression(parts.tables.reader(), question.recipient, mail,
+                                   {*policy, *records}, parts.clock.Now());
   if (!row.ok() || !*row) return;
   AddLine("suppressed", format("the recipient is suppressed: {}", ToString((*row)->reason)),
           format("`holdfast suppression show {}` shows the row", question.recipient), response);

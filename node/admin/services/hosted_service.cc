@@ -141,7 +141,6 @@ class HostedService final : public AdminMethods<admin::Hosted> {
   // Changes are validated against this node's copy of the tables, which must be current.
   absl::StatusOr<HostedCall> BeginChange(const AdminCall& call, const std::string& reason) {
     HOLDFAST_RETURN_IF_ERROR(WaitForCurrentTables(parts_.tables));
-    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kTables));
     return HostedCall{call.Audited(), reason, call.deadline};
   }
 
@@ -179,8 +178,6 @@ class HostedService final : public AdminMethods<admin::Hosted> {
     for (HostedStateSource* source : parts_.hooks.state_sources()) {
       source->Summarize(domain, &state);
     }
-    // Primaries that have not failed are probed only from this level on.
-    if (!parts_.level.Has(Feature::kPrimaryFaults)) state.clear_primary_not_reached();
     return state;
   }
 

@@ -101,7 +101,7 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
       : parts_(parts),
         groups_(parts.relay.groups()),
         mail_({parts, parts.host, parts.store,
-               UnsubscribeUrlsOf(parts.relay.queues(), parts.policy, parts.level)}) {
+               UnsubscribeUrlsOf(parts.relay.queues(), parts.policy)}) {
     for (uint32_t group = 1; group <= parts.relay.queues().size(); ++group)
       ids_.emplace_back(group);
     AddMetrics(parts.state.registry);
@@ -159,7 +159,6 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
 
   // An answer from old rows would silently leave mail out.
   absl::Status AwaitRows() const {
-    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kKeptCopies));
     const std::vector<LateGroup> late = parts_.fresh.Wait(ids_, kKeptFreshWait);
     if (late.empty()) return absl::OkStatus();
     return MakeStatus(absl::StatusCode::kUnavailable,
@@ -231,9 +230,6 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
 
   // A selection that names no kind of mail gets delivered and failed copies.
   absl::StatusOr<MailSelection> ResolveCopies(const admin::KeptSelection& asked) const {
-    if (SelectsDeadLetters(asked)) {
-      HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kDeadLetters));
-    }
     HOLDFAST_RETURN_IF_ERROR(AwaitRows());
     HOLDFAST_ASSIGN_OR_RETURN(MailSelection selection,
                               ResolveSelection(asked, *parts_.policy.Current()));
@@ -263,8 +259,7 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
     if (!mail) return kNo;
     const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
     const auto row = FindSuppression(parts_.relay.tables().reader(), address, *mail,
-                                     {*policy, *records, parts_.level.Has(Feature::kOptOuts)},
-                                     parts_.clock.Now());
+                                     {*policy, *records}, parts_.clock.Now());
     return row.value_or(std::nullopt) ? kByTable : kNo;
   }
 
@@ -276,10 +271,6 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
     plan.users = parts_.records.Current();
     plan.forwarder = &parts_.forwarder;
     plan.suppressed = std::bind_front(&KeptService::SuppressionOf, this);
-    // An older node that resumed such a job would select other mail.
-    if (SelectsDeadLetters(job.selection()) || job.selection().all()) {
-      HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kDeadLetters));
-    }
     return plan;
   }
 

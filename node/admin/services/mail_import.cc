@@ -200,7 +200,6 @@ command::Enqueue ImportedMessage(const salvage::Mail& mail, const PolicySettings
   command::Enqueue enqueue;
   command::Envelope& envelope = *enqueue.mutable_envelope() = mail.envelope();
   envelope.set_original_id(OriginalIdOf(mail));
-  envelope.clear_ignored_options();  // This cluster may be below Feature::kIgnoredOptions.
   if (envelope.has_redelivery()) {
     // Its source is in the other cluster. A redelivery causes no DSN.
     envelope.clear_redelivery();
@@ -358,17 +357,6 @@ absl::StatusOr<std::string> MailImport::Enqueue(const salvage::Mail& mail,
   command::Enqueue& enqueue = *command.mutable_enqueue();
   enqueue = ImportedMessage(mail, parts_.policy.Current()->settings(), now);
   HOLDFAST_RETURN_IF_ERROR(ExpandAliases(&enqueue));
-  if (!parts_.level.Has(Feature::kRules)) {
-    command::Envelope& envelope = *enqueue.mutable_envelope();
-    envelope.clear_rules();
-    envelope.clear_is_report();
-    for (command::Recipient& one : *envelope.mutable_recipients()) one.clear_is_copy();
-  }
-  if (!parts_.level.Has(Feature::kProviderBinding)) {
-    for (auto& one : *enqueue.mutable_envelope()->mutable_recipients()) one.clear_providers();
-  }
-  if (!enqueue.envelope().srs_sender().empty())
-    HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kForwarding));
   if (enqueue.envelope().keeps_sender())
     HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kKeptSenders));
   enqueue.set_queue_id(id);
@@ -420,11 +408,6 @@ absl::StatusOr<raft::Body> MailImport::ProposeChunks(const salvage::Mail& mail, 
 absl::Status MailImport::Propose(GroupId group, command::Command command, raft::Body body,
                                  absl::Time deadline) const {
   HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
-  HOLDFAST_ASSIGN_OR_RETURN(const uint32_t version,
-                            queue::ReadStateVersion(GroupReader(*parts_.groups.Rows(group))));
-  if (version < LevelOf(Feature::kMailImport)) {
-    return absl::UnavailableError("the queue is not at feature level 4 yet");
-  }
   command.set_policy_version(parts_.policy.Current()->version());
   std::vector<raft::Body> bodies;
   if (body != nullptr) bodies.push_back(std::move(body));

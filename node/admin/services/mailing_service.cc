@@ -138,10 +138,9 @@ class MailingService final : public AdminMethods<admin::Mailings> {
     constexpr absl::Duration kWaitMax = absl::Seconds(2);
     if (!response.has_mailing() || response.repeated()) return;
     const admin::Mailing& mailing = response.mailing();
-    const AuditNote note{
-        call.Audited(),   action,
-        call.reason,      format("{} from {}", mailing.id(), mailing.from()),
-        env_.clock.Now(), EncodeAuditObjects({{"mailing", mailing.id()}}, env_.level.agreed())};
+    const AuditNote note{call.Audited(),   action,
+                         call.reason,      format("{} from {}", mailing.id(), mailing.from()),
+                         env_.clock.Now(), EncodeAuditObjects({{"mailing", mailing.id()}})};
     // The change is committed, and the mailing's state names the actor too.
     (void)WriteAudit(env_.groups, env_.clock, note,
                      note.begun + std::min(kWaitMax, (call.deadline - note.begun) / 2));

@@ -135,9 +135,9 @@ absl::Status Repeated(Change change) {
 
 class PauseService final : public AdminMethods<admin::Pauses> {
  public:
-  PauseService(RecordStore& records, const FeatureLevel& level, const PolicyHolder& policy,
-               const Clock& clock, AutomaticActions& actions)
-      : records_(records), level_(level), policy_(policy), clock_(clock), actions_(actions) {}
+  PauseService(RecordStore& records, const PolicyHolder& policy, const Clock& clock,
+               AutomaticActions& actions)
+      : records_(records), policy_(policy), clock_(clock), actions_(actions) {}
 
   HOLDFAST_ADMIN_METHOD(PauseBegin, Begin);
   HOLDFAST_ADMIN_METHOD(PauseEnd, End);
@@ -199,9 +199,6 @@ class PauseService final : public AdminMethods<admin::Pauses> {
     HOLDFAST_ASSIGN_OR_RETURN(const PausedMail mail, ReadMail(request.place()));
     // This is not a `reason_check` option, because a wrong target is reported first.
     HOLDFAST_RETURN_IF_ERROR(CheckReason(request.reason(), /*required=*/true));
-    if (const auto server = PrimaryAddress::Parse(mail.place); server.ok() && server->port != 25) {
-      HOLDFAST_RETURN_IF_ERROR(level_.Needs(Feature::kPortPauses));
-    }
     if (mail.place != policy_.Current()->DestinationOf(
                           mail.place, std::string(DomainOfDestination(mail.place))) &&
         mail.place.contains('@')) {
@@ -275,7 +272,6 @@ class PauseService final : public AdminMethods<admin::Pauses> {
   }
 
   RecordStore& records_;
-  const FeatureLevel& level_;
   const PolicyHolder& policy_;
   const Clock& clock_;
   AutomaticActions& actions_;
@@ -283,10 +279,9 @@ class PauseService final : public AdminMethods<admin::Pauses> {
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> MakePauseService(RecordStore& records, const FeatureLevel& level,
-                                                const PolicyHolder& policy, const Clock& clock,
-                                                AutomaticActions& actions) {
-  return std::make_unique<PauseService>(records, level, policy, clock, actions);
+std::unique_ptr<grpc::Service> MakePauseService(RecordStore& records, const PolicyHolder& policy,
+                                                const Clock& clock, AutomaticActions& actions) {
+  return std::make_unique<PauseService>(records, policy, clock, actions);
 }
 
 }  // namespace holdfast::node

@@ -20,8 +20,7 @@ namespace holdfast::node {
 
 class AutomaticActions;
 
-std::unique_ptr<grpc::Service> MakePauseService(RecordStore& records, const FeatureLevel& level,
-                                                const PolicyHolder& policy, const Clock& clock,
-                                                AutomaticActions& actions);
+std::unique_ptr<grpc::Service> MakePauseService(RecordStore& records, const PolicyHolder& policy,
+                                                const Clock& clock, AutomaticActions& actions);
 
 }  // namespace holdfast::node

@@ -54,7 +54,7 @@ bool IsThrottled(const queue::PermitWait& wait, const PolicySnapshot& policy) {
 
 // Runs on the apply context. `mailer` is null for any sender.
 Limits LookUp(ShareExchange& shares, const PolicySnapshot& policy, const std::string& destination,
-              const queue::Originator* mailer, const Clock& clock, const FeatureLevel& level) {
+              const queue::Originator* mailer, const Clock& clock) {
   Limits found;
   const RouteSettings& route = mailer == nullptr ? policy.RouteFor(destination)
                                                  : policy.RouteFor(destination, mailer->sender);
@@ -70,7 +70,7 @@ Limits LookUp(ShareExchange& shares, const PolicySnapshot& policy, const std::st
   }
   const queue::LimitKey own = queue::LimitKey::Destination(destination);
   found.places.push_back({own, shares.permits().in_use(own), LimitsOf(policy, destination)});
-  found.places.back().limits.per_address = CountsPerAddress(policy, level, route, destination);
+  found.places.back().limits.per_address = CountsPerAddress(policy, route, destination);
   if (const auto next_hop = shares.next_hops().For(policy, route, destination)) {
     found.places.push_back(
         {next_hop->key, shares.permits().in_use(next_hop->key), next_hop->limits});
@@ -270,14 +270,12 @@ absl::Status RouteExplainer::AddLimitLines(const PolicySnapshot& policy,
               queue::SenderDomainOf(question.sender.value_or(""))};
   }
   // It holds its own reference to the policy, because it may run after this call has timed out.
-  const std::optional<Limits> found =
-      Ask(parts_.apply, std::min(kLimitsWaitMax, deadline - parts_.clock.Now()),
-          [&queues = parts_.queues, &clock = parts_.clock, &level = parts_.level,
-           current = parts_.policy.Current(), destination = question.destination,
-           mailer = std::move(mailer)] {
-            return LookUp(queues.shares(), *current, destination, mailer ? &*mailer : nullptr,
-                          clock, level);
-          });
+  const std::optional<Limits> found = Ask(
+      parts_.apply, std::min(kLimitsWaitMax, deadline - parts_.clock.Now()),
+      [&queues = parts_.queues, &clock = parts_.clock, current = parts_.policy.Current(),
+       destination = question.destination, mailer = std::move(mailer)] {
+        return LookUp(queues.shares(), *current, destination, mailer ? &*mailer : nullptr, clock);
+      });
   if (!found) return absl::UnavailableError("the node is busy");
   std::vector<std::string> uses;
   for (const LimitUsage& use : found->places) {

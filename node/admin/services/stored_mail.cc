@@ -40,21 +40,19 @@ FoundMessage QueuedMessageOf(GroupId group, const queue::rows::SharedContentRow&
 
 }  // namespace
 
-UnsubscribeUrls UnsubscribeUrlsOf(QueueGroups& queues, const PolicyHolder& policy,
-                                  const FeatureLevel& level) {
-  return
-      [&queues, &policy, &level](const queue::MessageView& message) -> absl::StatusOr<std::string> {
-        const command::Envelope& envelope = message.row.envelope();
-        const std::shared_ptr<const PolicySnapshot> current = policy.Current();
-        const StreamSettings* const stream = FindStream(current->settings(), envelope.stream());
-        const SendCheck* const check = queues.send_check();
-        if (stream == nullptr || check == nullptr || check->keys() == nullptr) return "";
-        const MailOrigin origin{envelope.auth_user(), envelope.stream(), envelope.mailing(),
-                                envelope.bulk()};
-        Token token = TokenFor(message.queue_id, origin, envelope.recipients(0).address());
-        if (level.Has(Feature::kSenderInLink)) token.sender = CanonicalDomainOf(envelope.sender());
-        return check->keys()->UnsubscribeUrl(stream->unsubscribe_url, token);
-      };
+UnsubscribeUrls UnsubscribeUrlsOf(QueueGroups& queues, const PolicyHolder& policy) {
+  return [&queues, &policy](const queue::MessageView& message) -> absl::StatusOr<std::string> {
+    const command::Envelope& envelope = message.row.envelope();
+    const std::shared_ptr<const PolicySnapshot> current = policy.Current();
+    const StreamSettings* const stream = FindStream(current->settings(), envelope.stream());
+    const SendCheck* const check = queues.send_check();
+    if (stream == nullptr || check == nullptr || check->keys() == nullptr) return "";
+    const MailOrigin origin{envelope.auth_user(), envelope.stream(), envelope.mailing(),
+                            envelope.bulk()};
+    Token token = TokenFor(message.queue_id, origin, envelope.recipients(0).address());
+    token.sender = CanonicalDomainOf(envelope.sender());
+    return check->keys()->UnsubscribeUrl(stream->unsubscribe_url, token);
+  };
 }
 
 absl::StatusOr<raft::Body> StoredMail::ReadBody(const raft::BodyRef& ref, const IsNeeded& is_needed,

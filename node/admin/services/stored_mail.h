@@ -29,8 +29,7 @@ class QueueGroups;
 // The value of {{unsubscribe_url}} in a message of a mailing; empty if it has none.
 using UnsubscribeUrls = std::function<absl::StatusOr<std::string>(const queue::MessageView&)>;
 // Gives the URLs that attempts use. The arguments outlive the result.
-UnsubscribeUrls UnsubscribeUrlsOf(QueueGroups& queues, const PolicyHolder& policy,
-                                  const FeatureLevel& level);
+UnsubscribeUrls UnsubscribeUrlsOf(QueueGroups& queues, const PolicyHolder& policy);
 
 class StoredMail {
  public:

@@ -166,8 +166,8 @@ absl::Status CheckOperatorEffect(const AdminCall& call, std::string_view effect)
 
 class SuppressionService final : public AdminMethods<admin::SuppressionTable> {
  public:
-  SuppressionService(SuppressionFrontend& frontend, const FeatureLevel& level)
-      : AdminMethods(&level), frontend_(frontend), table_(frontend.suppressions()), level_(level) {}
+  explicit SuppressionService(SuppressionFrontend& frontend)
+      : frontend_(frontend), table_(frontend.suppressions()) {}
 
   HOLDFAST_ADMIN_METHOD(SuppressionAdd, Add);
   HOLDFAST_ADMIN_METHOD(SuppressionRemove, Remove);
@@ -271,7 +271,7 @@ class SuppressionService final : public AdminMethods<admin::SuppressionTable> {
     HOLDFAST_ASSIGN_OR_RETURN(const Suppressions::Counts counts,
                               table_.Add(rows, audit, call.deadline));
     response->set_added(counts.added);
-    response->set_opt_outs_stop_bulk_only(level_.Has(Feature::kOptOuts));
+    response->set_opt_outs_stop_bulk_only(true);
     response->set_existed(counts.existed);
     response->set_removed_later(counts.removed_later);
     return absl::OkStatus();
@@ -349,14 +349,12 @@ class SuppressionService final : public AdminMethods<admin::SuppressionTable> {
 
   SuppressionFrontend& frontend_;
   Suppressions& table_;
-  const FeatureLevel& level_;
 };
 
 }  // namespace
 
-std::unique_ptr<grpc::Service> MakeSuppressionService(SuppressionFrontend& frontend,
-                                                      const FeatureLevel& level) {
-  return std::make_unique<SuppressionService>(frontend, level);
+std::unique_ptr<grpc::Service> MakeSuppressionService(SuppressionFrontend& frontend) {
+  return std::make_unique<SuppressionService>(frontend);
 }
 
 }  // namespace holdfast::node

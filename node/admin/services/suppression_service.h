@@ -15,7 +15,6 @@ namespace holdfast::node {
 class FeatureLevel;
 class SuppressionFrontend;
 
-std::unique_ptr<grpc::Service> MakeSuppressionService(SuppressionFrontend& frontend,
-                                                      const FeatureLevel& level);
+std::unique_ptr<grpc::Service> MakeSuppressionService(SuppressionFrontend& frontend);
 
 }  // namespace holdfast::node

@@ -64,7 +64,6 @@ absl::Status OwnedByDirectory(std::string_view field, const OpenUser& open) {
 // This node's replicas may lack a mailing or webhook that another node has accepted.
 absl::Status AwaitUserMail(const UserServiceParts& parts, const AdminCall& call) {
   constexpr absl::Duration kWaitMax = absl::Seconds(15);
-  if (!parts.level.Has(Feature::kMailings)) return absl::OkStatus();
   std::vector<GroupId> groups;
   for (uint32_t group = 0; group <= parts.queue_groups; ++group) groups.emplace_back(group);
   const std::vector<LateGroup> late =
@@ -97,7 +96,7 @@ absl::Status CheckFormerUser(const UserServiceParts& parts, const std::string& n
 
 class UserService final : public AdminMethods<admin::Users> {
  public:
-  explicit UserService(const UserServiceParts& parts) : AdminMethods(&parts.level), parts_(parts) {}
+  explicit UserService(const UserServiceParts& parts) : parts_(parts) {}
 
   HOLDFAST_ADMIN_METHOD(UserAdd, Add);
   HOLDFAST_ADMIN_METHOD(UserImport, Import);
@@ -196,7 +195,7 @@ absl::StatusOr<OpenUser> UserService::NewUser(const std::string& name,
   HOLDFAST_RETURN_IF_ERROR(CheckFormerUser(parts_, name));
   HOLDFAST_RETURN_IF_ERROR(TakeRights(rights, &open.user));
   open.user.set_added_us(absl::ToUnixMicros(parts_.clock.Now()));
-  open.user.set_own_ids(parts_.level.Has(Feature::kOwnIds));
+  open.user.set_own_ids(true);
   return open;
 }
 

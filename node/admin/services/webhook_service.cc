@@ -61,8 +61,7 @@ absl::Status NoSuchWebhook(const std::string& name) {
 
 class WebhookService final : public AdminMethods<admin::Webhooks> {
  public:
-  explicit WebhookService(const WebhookServiceParts& parts)
-      : AdminMethods(&parts.level), parts_(parts) {}
+  explicit WebhookService(const WebhookServiceParts& parts) : parts_(parts) {}
 
   HOLDFAST_ADMIN_METHOD(WebhookAdd, Add);
   HOLDFAST_ADMIN_METHOD(WebhookList, List);
@@ -99,14 +98,6 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     if (webhook.basic_auth())
       HOLDFAST_RETURN_IF_ERROR(AtField("basic_auth", CheckBasicAuth(secrets.basic_auth)));
     HOLDFAST_RETURN_IF_ERROR(AtField("secret", CheckWebhookSecret(kind, secrets.signing)));
-    if (!secrets.previous.empty() || webhook.basic_auth() || settings.allow_http() ||
-        absl::StartsWithIgnoreCase(settings.url(), "http://localhost") ||
-        !settings.authority().empty() || settings.connections_max() != 0) {
-      HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kWebhookOptions));
-    }
-    if (std::any_of(settings.types().begin(), settings.types().end(), IsTrackingEventType)) {
-      HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kTracking));
-    }
     secrets.url = settings.url();
     return parts_.record_store.Change({WebhookEdit(name, version, webhook, secrets, parts_.level)},
                                       note, deadline);

@@ -58,7 +58,6 @@ DirectorySync::DirectorySync(DirectoryCopyParts parts, PeerGate& gate, HostedHoo
   parts_.duties.Add({.name = "directories",
                      .context = schedule_,
                      .interval = absl::Seconds(1),
-                     .feature = Feature::kDirectories,
                      .leader_of = kControlGroup,
                      .pass = [this](const DutyPass&) { SyncWhatIsDue(); }});
 }

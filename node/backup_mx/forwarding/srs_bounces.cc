@@ -216,8 +216,7 @@ std::unique_ptr<smtp::SessionCheck> SrsBounces::Open(
     const boost::asio::any_io_executor& /*executor*/) {
   const NodeEnv& env = forwarder_.env();
   // An untrusted client needs the check even now: the policy may get `forwarding` at any time.
-  if (trusted ? !env.policy.Current()->settings().forwarding : !env.level.Has(Feature::kTables))
-    return nullptr;
+  if (trusted && !env.policy.Current()->settings().forwarding) return nullptr;
   return std::make_unique<Session>(*this);
 }
 

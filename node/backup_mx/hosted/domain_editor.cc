@@ -42,7 +42,6 @@ absl::StatusOr<std::string> ReadContact(std::string_view written, const std::str
 
 absl::StatusOr<HostedDomains::Change> ReadHostedDomain(const admin::HostedDomain& given,
                                                        const PolicySnapshot& policy,
-                                                       const FeatureLevel& level,
                                                        bool converting = false) {
   HOLDFAST_ASSIGN_OR_RETURN(std::string name, AtField("domain", HostedDomainName(given.domain())));
   HOLDFAST_ASSIGN_OR_RETURN(
@@ -52,10 +51,8 @@ absl::StatusOr<HostedDomains::Change> ReadHostedDomain(const admin::HostedDomain
                                                    : given.primary())));
   if (primary.second == kNoPrimary || primary.ToString().starts_with(format("{},", kNoPrimary)))
     return InvalidInput("primary", "`none` cannot be combined with a host");
-  if (!primary.second.empty()) HOLDFAST_RETURN_IF_ERROR(level.Needs(Feature::kSecondPrimaries));
   HostedSettings settings;
   settings.primary = primary.ToString();
-  if (!settings.has_primary()) HOLDFAST_RETURN_IF_ERROR(level.Needs(Feature::kForwarding));
   settings.profile_name = given.profile().empty() ? std::string(kDefaultProfile) : given.profile();
   HOLDFAST_ASSIGN_OR_RETURN(settings.contact,
                             AtField("contact", ReadContact(Trimmed(given.contact()), name)));
@@ -137,7 +134,7 @@ absl::Status DomainEditor::Add(const HostedCall& call, const admin::HostedAddReq
                                admin::HostedChangeResponse* response) {
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
   HOLDFAST_ASSIGN_OR_RETURN(const HostedDomains::Change change,
-                            ReadHostedDomain(request.domain(), *policy, tables_.level()));
+                            ReadHostedDomain(request.domain(), *policy));
   const HostedSettings& settings = *change.second;
   NoteDependentContacts(*policy, {change}, response);
   const HostedDomain* const before = policy->hosted_domains()->Find(change.first);
@@ -187,7 +184,7 @@ absl::Status DomainEditor::Load(const HostedCall& call, const admin::HostedLoadR
   uint32_t added = 0;
   for (int i = 0; i < request.domains_size(); ++i) {
     absl::StatusOr<HostedDomains::Change> change =
-        ReadHostedDomain(request.domains(i), *policy, tables_.level(), request.converting());
+        ReadHostedDomain(request.domains(i), *policy, request.converting());
     if (change.ok() && !names.insert(change->first).second) {
       change = absl::InvalidArgumentError(format("{} is given twice; keep one", change->first));
     }

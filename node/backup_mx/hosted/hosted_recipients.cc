@@ -233,7 +233,6 @@ void AnswerQuestion(RecipientDecision decision, smtp::CheckQuestion& question) {
 std::unique_ptr<smtp::SessionCheck> HostedRecipients::Open(
     const smtp::ClientFacts& /*client*/, bool trusted,
     const boost::asio::any_io_executor& /*executor*/) {
-  if (!parts_.level.Has(Feature::kTables)) return nullptr;
   // An untrusted client needs the check even now: the first domain may be added at any time.
   if (trusted && parts_.policy.Current()->hosted_domains()->empty()) return nullptr;
   return std::make_unique<HostedRecipientCheck>(*this);

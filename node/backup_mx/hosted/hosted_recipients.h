@@ -61,7 +61,6 @@ class HostedRecipients final : public smtp::SessionCheckSource {
   struct Parts {
     TableStore& tables;
     const PolicyHolder& policy;
-    const FeatureLevel& level;
     const HostedHooks& hooks;
     const Clock& clock;
   };

@@ -46,7 +46,7 @@ class HostedRecipientsTest : public HostedFixture, public RecipientVerifier, pub
   }
 
   HostedHooks hooks_;
-  HostedRecipients recipients_{{fake_.store, policy_, fake_.level, hooks_, fake_.clock}};
+  HostedRecipients recipients_{{fake_.store, policy_, hooks_, fake_.clock}};
   std::string answer_;
   std::vector<std::string> verified_;
   std::optional<smtp::Reply> primary_says_;

@@ -58,7 +58,6 @@ CopySweeper::CopySweeper(const NodeEnv& env) : env_(env) {
   env.duties.Add({.name = "kept_copies",
                   .context = env.apply,
                   .interval = kPassInterval,
-                  .feature = Feature::kKeptCopies,
                   .pass = [this](const DutyPass& pass) { Pass(pass); }});
 }
 
@@ -203,11 +202,7 @@ void CopySweeper::Evict(const DutyPass& pass) {
 void CopySweeper::Drop(const DutyPass& pass, const Group& group, command::DropCopies::Cause cause,
                        const std::vector<queue::CopyKey>& copies) {
   command::Command drop = queue::DropCommand(cause, copies);
-  if (queue::ReadStateVersion(GroupReader(*group.rows)).value_or(0) >=
-      queue::kDeadLetterStateVersion) {
-    drop.mutable_kept_copies()->mutable_drop()->set_stamped_us(
-        absl::ToUnixMicros(env_.clock.Now()));
-  }
+  drop.mutable_kept_copies()->mutable_drop()->set_stamped_us(absl::ToUnixMicros(env_.clock.Now()));
   env_.groups.Propose(group.id, std::move(drop), {}, pass.UntilAnswered());
 }
 

@@ -12,7 +12,7 @@
 //    be the only trace of their message.
 //  - The leader of the first group evicts the former kind beyond the policy's `spam_bytes_max`.
 //
-// Without copies it costs one read for each group and second, and nothing below feature level 3.
+// Without copies it costs one read for each group and second.
 // Threads:  a duty of the apply context.
 // Lifetime: everything in NodeEnv outlives it; the apply context is stopped before it is destroyed.
 // Errors:   a lost proposal is made again by a later pass.

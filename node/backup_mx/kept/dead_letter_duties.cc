@@ -56,7 +56,6 @@ std::vector<BounceStreak> RecoverableStreaks(const BounceStreaks& streaks,
 DeadLetterDuties::DeadLetterDuties(Parts parts) : parts_(std::move(parts)) {
   parts_.duties.Add({.name = "dead_letters",
                      .context = parts_.apply,
-                     .feature = Feature::kDeadLetters,
                      .pass = [this](const DutyPass& pass) { Pass(pass); }});
 }
 
@@ -157,10 +156,7 @@ void DeadLetterDuties::WriteDigests(const DutyPass& pass, const SurveyedGroups& 
 }
 
 bool DeadLetterDuties::MayPropose(GroupId group) const {
-  if (!parts_.groups.LeaderOf(group).here || !parts_.health.MayExpire()) return false;
-  if (!parts_.policy.known()) return false;
-  const auto version = queue::ReadStateVersion(GroupReader(*rows_[group.value() - 1]));
-  return version.value_or(0) >= queue::kDeadLetterStateVersion;
+  return parts_.groups.LeaderOf(group).here && parts_.health.MayExpire() && parts_.policy.known();
 }
 
 }  // namespace holdfast::node

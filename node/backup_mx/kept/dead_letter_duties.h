@@ -1,5 +1,5 @@
 // node/backup_mx/kept/dead_letter_duties.h
-// DeadLetterDuties repeats a MailSurvey and acts on it, from feature level 4 on.
+// DeadLetterDuties repeats a MailSurvey and acts on it.
 //
 //  - Every node publishes the counts in its DeadLetterStatus.
 //  - The leader of a group turns its messages into dead letters when their quarantine expires.

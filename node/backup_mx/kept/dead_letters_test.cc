@@ -19,7 +19,7 @@ class DeadLettersTest : public ::testing::Test {
   static constexpr uint32_t kDay = 86400;
 
   DeadLettersTest() {
-    const auto read = ReadPolicy(R"(postmaster_address: "pm@ops.test")", {.feature_level = 4});
+    const auto read = ReadPolicy(R"(postmaster_address: "pm@ops.test")");
     const auto hosted = HostedDomains().With(
         {{"one.test", HostedSettings{"[primary.test]", "default", "one@ops.test"}},
          {"two.test", HostedSettings{"[primary.test]", "default", "two@ops.test"}}},
@@ -374,11 +374,10 @@ TEST_F(DeadLettersTest, ALetterThatAnotherMailboxHasReceivedStaysButIsNotUnrepor
   EXPECT_EQ(Copies(), Lines{"bounced/impossible"});
 }
 
-TEST(DeadLetterPolicyTest, NeedsLevelFourAndValidDurations) {
+TEST(DeadLetterPolicyTest, NeedsValidDurations) {
   const char* const off = R"(dead_letters { keep_failed: "0s" })";
-  EXPECT_EQ(ReadPolicy(off, {.feature_level = 4}).settings.dead_letters.failed_seconds(), 0u);
-  EXPECT_FALSE(ReadPolicy(off, {.feature_level = 3}).ok());
-  EXPECT_FALSE(ReadPolicy(R"(dead_letters { digest_delay: "2h" })", {.feature_level = 4}).ok());
+  EXPECT_EQ(ReadPolicy(off).settings.dead_letters.failed_seconds(), 0u);
+  EXPECT_FALSE(ReadPolicy(R"(dead_letters { digest_delay: "2h" })").ok());
 }
 
 }  // namespace

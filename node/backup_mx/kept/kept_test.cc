@@ -251,8 +251,6 @@ class CopySweeperTest : public ::testing::Test {
     mutable std::array<KeptQueue, 2> queues;
   };
 
-  CopySweeperTest() { level_.Agree(queue::kKeptStateVersion); }
-
   void Run(int seconds) {
     for (int tick = 0; tick < 10 * seconds; ++tick) {
       env_.duties.Tick();
@@ -275,10 +273,9 @@ class CopySweeperTest : public ::testing::Test {
   ManualContext apply_;
   LeaderTable leaders_{2};
   NodeHealth health_{leaders_, 0};
-  FeatureLevel level_{kBuildLevels, nullptr};
   ManualClock clock_{absl::UnixEpoch()};
   PolicyHolder policy_;
-  const NodeEnv env_ = TestEnv(groups_, apply_, health_, level_, clock_, policy_, 2);
+  const NodeEnv env_ = TestEnv(groups_, apply_, health_, clock_, policy_, 2);
   CopySweeper sweeper_{env_};
 };
 

@@ -64,7 +64,7 @@ struct MailSelection {
 
 // False: no copy of this category is selected.
 bool HasCategory(const MailSelection& selection, queue::rows::CopyCategory category);
-// Whether it has a field that needs feature level 4.
+// Whether it has a field that only dead letters have.
 bool SelectsDeadLetters(const admin::KeptSelection& selection);
 
 absl::StatusOr<MailSelection> ResolveSelection(const admin::KeptSelection& asked,

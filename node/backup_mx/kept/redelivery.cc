@@ -108,16 +108,14 @@ bool SkipsCopy(const queue::TablesReader& rows, const RedeliveryPlan& plan,
   return true;
 }
 
-// `is_tracked`: the group is at state version 4 or later.
-command::Envelope RedeliveredEnvelope(const RedeliveryPlan& plan, SelectedMail& mail,
-                                      bool is_tracked) {
+command::Envelope RedeliveredEnvelope(const RedeliveryPlan& plan, SelectedMail& mail) {
   command::Envelope envelope = std::move(*mail.content.mutable_envelope());
   // The campaign has counted these recipients already.
   envelope.clear_mailing();
   envelope.clear_campaign();
   if (plan.to) {
     for (const command::Recipient& recipient : envelope.recipients()) {
-      if (is_tracked) envelope.mutable_redelivery()->add_source_addresses(recipient.address());
+      envelope.mutable_redelivery()->add_source_addresses(recipient.address());
     }
     envelope.clear_recipients();
     if (plan.targets.empty()) *envelope.add_recipients() = *plan.to;
@@ -202,11 +200,10 @@ absl::StatusOr<std::vector<std::pair<RedeliveryPlan, SelectedMail>>> SplitOffAli
 
 absl::StatusOr<command::Enqueue> EnqueueOfRedelivery(const RedeliveryPlan& plan,
                                                      const PolicySnapshot& policy,
-                                                     SelectedMail& mail, bool is_tracked,
-                                                     absl::Time now) {
+                                                     SelectedMail& mail, absl::Time now) {
   command::Enqueue enqueue;
   const command::Recipient original = mail.content.envelope().recipients(0);
-  *enqueue.mutable_envelope() = RedeliveredEnvelope(plan, mail, is_tracked);
+  *enqueue.mutable_envelope() = RedeliveredEnvelope(plan, mail);
   HOLDFAST_RETURN_IF_ERROR(ForwardRedelivery(plan, policy, original, &enqueue));
   const command::Envelope& envelope = enqueue.envelope();
   const RetrySettings& retry = policy.DestinationFor(envelope.recipients(0).destination()).retry;
@@ -304,17 +301,13 @@ absl::StatusOr<std::optional<command::Command>> NextRedelivery(
   redeliver.set_expected_cursor(job.cursor());
   redeliver.set_cursor(page.cursor);
   redeliver.set_done(page.done);
-  HOLDFAST_ASSIGN_OR_RETURN(const uint32_t version, queue::ReadStateVersion(rows));
-  const bool is_tracked = version >= queue::kDeadLetterStateVersion;
   admin::SkippedCopies reasons;
-  const uint64_t skipped = SkipCopies(rows, plan, &page, &reasons);
-  if (is_tracked) redeliver.set_skipped(skipped);
+  redeliver.set_skipped(SkipCopies(rows, plan, &page, &reasons));
   for (SelectedMail& selected : page.mail) {
     HOLDFAST_ASSIGN_OR_RETURN(auto parts, SplitOffAliases(plan, policy, std::move(selected)));
     for (auto& [own_plan, mail] : parts) {
       command::Enqueue& enqueue = *redeliver.add_messages();
-      HOLDFAST_ASSIGN_OR_RETURN(enqueue,
-                                EnqueueOfRedelivery(own_plan, policy, mail, is_tracked, now));
+      HOLDFAST_ASSIGN_OR_RETURN(enqueue, EnqueueOfRedelivery(own_plan, policy, mail, now));
       enqueue.set_queue_id(next_queue_id());
     }
   }

@@ -9,8 +9,7 @@ namespace {
 
 class EtrnCheck final : public smtp::SessionCheck {
  public:
-  EtrnCheck(const PolicyHolder& policy, bool with_relay_domains, OutageStatus& status)
-      : policy_(policy), with_relay_domains_(with_relay_domains), status_(status) {}
+  EtrnCheck(const PolicyHolder& policy, OutageStatus& status) : policy_(policy), status_(status) {}
 
   bool OffersEtrn() override { return true; }
   bool Wants(const smtp::CheckQuestion& question) override {
@@ -25,8 +24,7 @@ class EtrnCheck final : public smtp::SessionCheck {
   smtp::Reply ReplyFor(const std::string& name) {
     const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
     const HostedDomain* const domain = policy->Hosted(name);
-    const bool is_relayed =
-        with_relay_domains_ && FindByDomain(policy->settings().relay_domains, name) != nullptr;
+    const bool is_relayed = FindByDomain(policy->settings().relay_domains, name) != nullptr;
     if (!is_relayed && policy->Accepting(name) == nullptr) {
       return {459,
               {4, 7, 1},
@@ -38,7 +36,6 @@ class EtrnCheck final : public smtp::SessionCheck {
   }
 
   const PolicyHolder& policy_;
-  const bool with_relay_domains_;
   OutageStatus& status_;
 };
 
@@ -47,10 +44,8 @@ class EtrnCheck final : public smtp::SessionCheck {
 std::unique_ptr<smtp::SessionCheck> EtrnChecks::Open(const smtp::ClientFacts&, bool,
                                                      const boost::asio::any_io_executor&) {
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
-  const bool with_relay_domains =
-      level_.Has(Feature::kRelayDomainEtrn) && !policy->settings().relay_domains.empty();
-  if (!with_relay_domains && policy->hosted_domains()->empty()) return nullptr;
-  return std::make_unique<EtrnCheck>(policy_, with_relay_domains, status_);
+  if (policy->settings().relay_domains.empty() && policy->hosted_domains()->empty()) return nullptr;
+  return std::make_unique<EtrnCheck>(policy_, status_);
 }
 
 }  // namespace holdfast::node

@@ -18,15 +18,13 @@ namespace holdfast::node {
 
 class EtrnChecks final : public smtp::SessionCheckSource {
  public:
-  EtrnChecks(const PolicyHolder& policy, const FeatureLevel& level, OutageStatus& status)
-      : policy_(policy), level_(level), status_(status) {}
+  EtrnChecks(const PolicyHolder& policy, OutageStatus& status) : policy_(policy), status_(status) {}
 
   std::unique_ptr<smtp::SessionCheck> Open(const smtp::ClientFacts& client, bool trusted,
                                            const boost::asio::any_io_executor& executor) override;
 
  private:
   const PolicyHolder& policy_;
-  const FeatureLevel& level_;
   OutageStatus& status_;
 };
 

@@ -91,7 +91,6 @@ OutageCoordinator::Watched& OutageCoordinator::WatchedOf(const std::string& name
   }
   const PrimaryState stored = version == 0 ? PrimaryState() : *row->second.state;
   PrimaryMonitor monitor(stored, primary.times, StorableNow(parts_.clock));
-  monitor.SetRecordsFaults(parts_.level.Has(Feature::kPrimaryFaults));
   return watched_.insert_or_assign(name, Watched{monitor, stored, version}).first->second;
 }
 
@@ -162,14 +161,13 @@ void OutageCoordinator::Step() {
             });
     }
   }
-  if (parts_.level.Has(Feature::kPrimaryFaults)) ProbeOffers(*index);
+  ProbeOffers(*index);
   if (!writing_) Write(*index);
 }
 
 void OutageCoordinator::Advance(const PrimaryDomains& primary, bool suspects_network,
                                 PrimaryMonitor& monitor) {
   monitor.SetTimes(primary.times);
-  monitor.SetRecordsFaults(parts_.level.Has(Feature::kPrimaryFaults));
   if (monitor.idle()) return;
   const PrimaryState& state = monitor.state();
   const absl::Time now = StorableNow(parts_.clock);
@@ -271,11 +269,8 @@ bool OutageCoordinator::IsLifted(const PrimaryDomains& primary, const std::strin
   if (former != nullptr && (former->from >= pause.since || former->Holds(pause.since))) {
     return !former->Holds(now);
   }
-  std::optional<PauseTest> test;
-  if (parts_.level.Has(Feature::kTestedPauses)) {
-    test = {.cause = CauseOfGuardPause(pause, *parts_.policy.Current()),
-            .interval = primary.times.probe_interval};
-  }
+  const PauseTest test{.cause = CauseOfGuardPause(pause, *parts_.policy.Current()),
+                       .interval = primary.times.probe_interval};
   // If the proposal fails, the next step repeats it.
   pause_store_.Begin(mail, pause.until - pause.since, pause.reason, test, pause.since);
   // Without a record the attempts go on, but their refusals stay temporary.

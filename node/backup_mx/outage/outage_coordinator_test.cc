@@ -63,7 +63,6 @@ struct CoordinatedCluster {
   }
   // The first probes get the primaries' offers.
   void ReachAll(OutageCoordinator& coordinator) {
-    tables.level.Agree(LevelOf(Feature::kPrimaryFaults));
     answers = true;
     Run(coordinator, absl::Seconds(1));
     Run(coordinator, absl::Seconds(1));

@@ -233,9 +233,7 @@ void OutageService::AddDoubts(const AttemptTask& task, const queue::MessageView&
                  parts_.status.FailedAt(domain->primary), parts_.tables.CheckCurrent().ok(),
                  policy->settings().reply_rules};
   if (task.destination != domain->name) view.parent = domain->name;
-  if (parts_.level.Has(Feature::kPrimaryFaults)) {
-    view.is_known = [&](std::string_view address) { return IsKnown(*domain, address); };
-  }
+  view.is_known = [&](std::string_view address) { return IsKnown(*domain, address); };
   GuardRefusals(view, message.units[task.unit].row, task.recipients, facts);
 }
 
@@ -439,7 +437,7 @@ void OutageService::WriteEtrnRequests() {
     if (domain == nullptr && ++unhosted > kUnhostedEtrnPerStepMax) continue;
     // Anyone may send ETRN, so it must not cost a log entry unless it can have an effect.
     const bool has_effect =
-        domain == nullptr ? parts_.level.Has(Feature::kRelayDomainEtrn) && HasMail(name)
+        domain == nullptr ? HasMail(name)
                           : parts_.status.WaitingOf(name).messages > 0 &&
                                 parts_.status.StateOf(domain->primary)->PauseFor(name) == nullptr;
     if (!has_effect) continue;

@@ -69,7 +69,7 @@ struct PrimarySummary {
   bool was_reached = true;  // WasEverReached().
 };
 
-// Whether the primary has ever answered. From Feature::kPrimaryFaults on, each one is probed.
+// Whether the primary has ever answered. Each one is probed.
 bool WasEverReached(const PrimaryState& state);
 
 // An outage or a PrimaryFault. Pauses are not among them, because they have records.

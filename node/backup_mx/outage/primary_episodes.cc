@@ -64,7 +64,7 @@ void PrimaryMonitor::AddEvidence(const PrimaryOutcome& outcome) {
     CountMailbox(mailbox, outcome.known ? &evidence.refused : &evidence.refused_unknown);
     if (outcome.known) episode.doubted = episode.last;
     if (outcome.known || evidence.refusal.empty()) evidence.refusal = reply;
-  } else if (kind == DeferralKind::kRelay && records_faults_) {
+  } else if (kind == DeferralKind::kRelay) {
     if (episode.relay) return;
     episode.relay = {outcome.started, format("the primary refuses mail from this relay: {}", reply),
                      SenderDomainHash(outcome.sender)};
@@ -104,7 +104,6 @@ void PrimaryMonitor::Refute(const std::string& domain, Episode& episode, absl::T
 }
 
 void PrimaryMonitor::RecordRefutation(std::string_view name, absl::Time until, absl::Time now) {
-  if (!records_faults_) return;
   std::erase_if(state_.refuted, [&](const auto& one) { return now > one.second + times_.guard; });
   if (state_.refuted.size() >= kRefutationsMax) {
     state_.refuted.erase(
@@ -191,9 +190,7 @@ void PrimaryMonitor::OnMailboxProbe(const MailboxProbe& probe, absl::Time now) {
 bool PrimaryMonitor::JudgeStall(const MailboxProbe& probe, const Episode& episode, absl::Time now) {
   const Evidence& evidence = episode.evidence;
   const bool is_only_domain = std::ranges::all_of(probe.mailboxes, &ProbedMailbox::own);
-  // Below Feature::kPrimaryFaults, a refusal of the relay counts as a deferral.
-  const bool others_too = probe.Has(false, MailboxVerdict::kDeferred) ||
-                          (!records_faults_ && probe.Has(false, MailboxVerdict::kRelayRefused));
+  const bool others_too = probe.Has(false, MailboxVerdict::kDeferred);
   // The primary may refuse sessions of the probing node alone, and fail one lookup for another.
   const bool is_one_lookup = evidence.broken_at != kNotYet && evidence.deferred.size() == 1;
   const bool defers_all = (!probe.reached && !is_one_lookup) ||
@@ -256,7 +253,7 @@ void PrimaryMonitor::JudgeFault(const MailboxProbe& probe, Episode& episode, abs
 void PrimaryMonitor::AddFault(const std::string& domain, PrimaryFault fault, absl::Time now) {
   const PrimaryFault* const former = state_.FaultFor(domain);
   // The fault of one sender must not hide a fault of all.
-  if (!records_faults_ || (former != nullptr && (former->sender == 0 || fault.sender != 0))) return;
+  if (former != nullptr && (former->sender == 0 || fault.sender != 0)) return;
   if (former != nullptr) state_.told_paused.erase(NameHash(domain));
   if (!domain.empty() && state_.faults.size() >= kPrimaryFaultsMax) return;
   state_.faults[domain] = std::move(fault);

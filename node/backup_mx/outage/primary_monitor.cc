@@ -238,14 +238,14 @@ void PrimaryMonitor::OnProbe(bool ready, absl::Time now) {
 }
 
 bool PrimaryMonitor::TakeOffersProbe(absl::Time now) {
-  if (!records_faults_ || state_.Word() != "up" || now < offers_due_) return false;
+  if (state_.Word() != "up" || now < offers_due_) return false;
   offers_due_ = now + times_.probe_interval;
   return true;
 }
 
 void PrimaryMonitor::OnOffers(const PrimaryLimits& offers, absl::Time now) {
   // A reinstalled server has its default limits until it is configured.
-  if (!records_faults_ || state_.Word() != "up") return;
+  if (state_.Word() != "up") return;
   offers_due_ = now + kOffersProbeIntervals * times_.probe_interval;
   if (state_.offers_at != kNotYet && now < silent_at_ + times_.guard) return;
   if (offers == state_.offers && now < state_.offers_at + kOffersRenewal) return;

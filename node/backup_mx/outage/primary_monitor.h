@@ -79,8 +79,6 @@ class PrimaryMonitor {
 
   const PrimaryState& state() const { return state_; }
   void SetTimes(const OutageTimes& times) { times_ = times; }
-  // Whether the cluster is at Feature::kPrimaryFaults.
-  void SetRecordsFaults(bool records) { records_faults_ = records; }
   // Whether Advance() has nothing to do.
   bool idle() const;
 
@@ -165,7 +163,6 @@ class PrimaryMonitor {
 
   PrimaryState state_;
   OutageTimes times_;
-  bool records_faults_ = false;
   uint64_t waiting_ = 0;                                  // At the last Advance().
   std::map<std::string, Episode, std::less<>> episodes_;  // By domain, and by key of a fault.
   std::optional<std::string> probed_domain_;        // Of the mailbox probe whose result is awaited.

@@ -19,7 +19,6 @@ using testing::ElementsAre;
 
 class PrimaryMonitorTest : public testing::Test {
  protected:
-  PrimaryMonitorTest() { monitor_.SetRecordsFaults(true); }
   void Outcome(std::optional<DeferralKind> deferral, const std::string& address,
                bool known = true) {
     now_ += absl::Milliseconds(1);
@@ -70,7 +69,6 @@ class PrimaryMonitorTest : public testing::Test {
   }
   void ChangeLeader() {
     monitor_ = PrimaryMonitor(*DecodePrimaryState(EncodePrimaryState(state())), {}, now_);
-    monitor_.SetRecordsFaults(true);
   }
   const PrimaryState& state() const { return monitor_.state(); }
   // For a recipient that the guard has deferred before.
@@ -480,16 +478,6 @@ TEST_F(PrimaryMonitorTest, LearnsNoOffersFromAReturningPrimary) {
   EXPECT_FALSE(monitor_.TakeOffersProbe(now_));
   monitor_.OnOffers({1000, false}, now_);
   EXPECT_EQ(state().offers, (PrimaryLimits{5000, true}));
-}
-
-TEST_F(PrimaryMonitorTest, StoresNothingNewBelowItsFeatureLevel) {
-  monitor_.SetRecordsFaults(false);
-  monitor_.OnOffers({5000, true}, now_);
-  Outcome(DeferralKind::kRelay, "u@a.test");
-  ProbeMailboxes(kRelayRefused, kRelayRefused, kAccepted);
-  Refuse(1);
-  Deliver(1);
-  EXPECT_TRUE(state().faults.empty() && state().refuted.empty() && state().offers_at == kNotYet);
 }
 
 }  // namespace

@@ -148,11 +148,6 @@ std::optional<PrimaryState> DecodePrimaryState(const std::string& bytes) {
   return state;
 }
 
-std::string DoubtRemark(absl::Time until) {
-  return format("{}{}", kDoubtWords,
-                absl::FormatTime(kDoubtTimeFormat, until, absl::UTCTimeZone()));
-}
-
 std::string_view WithoutRemark(std::string_view text) {
   const bool has_remark = text.ends_with(kGuardRemark) || DoubtedUntil(text) != kNotYet;
   return has_remark ? text.substr(0, text.rfind(" / ")) : text;

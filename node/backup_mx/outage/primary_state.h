@@ -29,7 +29,7 @@ inline constexpr absl::Time kNotYet = absl::InfinitePast();
 inline constexpr uint32_t kRampFirstConnections = 2;
 // A node may see the end of the guard this much later than the leader.
 inline constexpr absl::Duration kGuardSlack = absl::Seconds(10);
-// Below Feature::kStoredRules, ends the reply text of each refusal that the guard has deferred.
+// In rows from below feature level 5, it ends the text of each refusal that the guard has deferred.
 inline constexpr std::string_view kGuardRemark =
     "treated as temporary because the primary has just returned";
 // With the limits in primary_monitor.h, this keeps the state within a table row.
@@ -142,9 +142,7 @@ struct PrimaryDeferral {
   smtp::ReplyCause cause = smtp::ReplyCause::kUnknown;
   absl::Time doubted_until = kNotYet;  // With kDoubted.
 };
-// Like kGuardRemark, for a known recipient's refusal, which becomes final at `until`.
-std::string DoubtRemark(absl::Time until);
-// The reply text without kGuardRemark or DoubtRemark().
+// The reply text without kGuardRemark, or the like remark on a known recipient's refusal.
 std::string_view WithoutRemark(std::string_view text);
 // The reply's code is 0 if there was none. `rule` and its deadline are those of the recipient's
 // row; without a rule, the remarks are read.

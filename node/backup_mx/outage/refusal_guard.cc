@@ -12,8 +12,6 @@
 namespace holdfast::node {
 namespace {
 
-// Leaves room for the remark in the stored text.
-constexpr size_t kGuardedReplyBytesMax = 800;
 constexpr absl::Duration kDoubtedRetryMax = absl::Minutes(15);
 
 // The row is replicated with the message, so it outlasts restarts and leader changes.
@@ -60,8 +58,7 @@ bool ShowsAMailbox(const std::vector<AttemptRecipient>& recipients, const Attemp
 
 bool MayBeDoubted(const GuardView& view, const AttemptRecipient& recipient,
                   const smtp::Answer& answer) {
-  return view.is_known != nullptr && answer.from_remote &&
-         answer.meaning.cause != smtp::ReplyCause::kMailboxDisabled &&
+  return answer.from_remote && answer.meaning.cause != smtp::ReplyCause::kMailboxDisabled &&
          view.is_known(recipient.recipient.mailbox);
 }
 
@@ -127,16 +124,6 @@ void GuardRefusals(const GuardView& view, const queue::rows::UnitRow& unit,
                first || may_test ? view.times.probe_interval : absl::ZeroDuration(),
                first || is_guarded};
     }
-  }
-}
-
-void AddGuardRemarks(AttemptVerdict* verdict) {
-  for (size_t i = 0; i < verdict->recipients.size(); ++i) {
-    const auto& [rule, until] = verdict->recipients[i];
-    if (rule != OutcomeRule::kKnownRecipient && rule != OutcomeRule::kPrimaryReturning) continue;
-    std::vector<std::string>& lines = verdict->report.outcomes[i].answer.lines;
-    lines = {smtp::Printable(format("{}", fmt::join(lines, " / ")), kGuardedReplyBytesMax),
-             until == kNotYet ? std::string(kGuardRemark) : DoubtRemark(until)};
   }
 }
 

@@ -27,8 +27,8 @@ struct GuardView {
   absl::Time failed_at = kNotYet;  // OutageStatus::FailedAt().
   bool current = true;             // False: this node may be behind the control log.
   smtp::ReplyRules rules = {};
-  // Whether an address is listed or verified. Null below Feature::kPrimaryFaults.
-  std::function<bool(std::string_view address)> is_known = nullptr;
+  // Whether an address is listed or verified.
+  std::function<bool(std::string_view address)> is_known = [](auto) { return false; };
   std::string_view parent = {};  // The hosted domain, if the destination is a subdomain of it.
 
   std::string_view DomainOf(const queue::rows::UnitRow& unit) const {
@@ -40,9 +40,5 @@ struct GuardView {
 // of its report.
 void GuardRefusals(const GuardView& view, const queue::rows::UnitRow& unit,
                    const std::vector<AttemptRecipient>& recipients, AttemptFacts* facts);
-
-// Appends the guard's remarks (primary_state.h) to the replies that it has deferred. Below
-// Feature::kStoredRules, a row has no other place for the rule.
-void AddGuardRemarks(AttemptVerdict* verdict);
 
 }  // namespace holdfast::node

@@ -29,12 +29,12 @@ class RefusalGuardTest : public testing::Test {
     state_.passed = passed;
     if (passed) state_.passed_domains = {NameHash("a.test")};
   }
-  std::optional<AttemptReport> Guard() const {
+  std::optional<AttemptReport> Guard() {
     AttemptFacts facts(report_);
     GuardRefusals(view_, unit_, {{3, {}}}, &facts);
     AttemptVerdict verdict = Decide(facts);
     if (verdict.recipients[0].rule == OutcomeRule::kPermanent) return std::nullopt;
-    AddGuardRemarks(&verdict);
+    ruling_ = verdict.recipients[0];
     return verdict.report;
   }
 
@@ -43,6 +43,7 @@ class RefusalGuardTest : public testing::Test {
   GuardView view_{state_, {}};
   queue::rows::UnitRow unit_;
   AttemptReport report_;
+  RecipientRuling ruling_;
 };
 
 TEST_F(RefusalGuardTest, ARefusalIsFinalWithoutAnOutage) {
@@ -57,9 +58,7 @@ TEST_F(RefusalGuardTest, AGuardedRefusalNeitherBouncesNorExpires) {
   ASSERT_TRUE(guarded);
   EXPECT_EQ(guarded->outcomes[0].outcome, smtp::OutcomeClass::kTemporary);
   EXPECT_TRUE(guarded->postpones_expiry);
-  const std::string text = guarded->outcomes[0].answer.ToString();
-  EXPECT_TRUE(text.ends_with(kGuardRemark));
-  EXPECT_LT(text.size(), 1000U);
+  EXPECT_EQ(ruling_.rule, OutcomeRule::kPrimaryReturning);
 }
 
 TEST_F(RefusalGuardTest, APrimaryThatIsMissingFromDnsIsUnreachable) {
@@ -108,7 +107,7 @@ TEST_F(RefusalGuardTest, ANodeBehindTheControlLogDefersWithoutStartingAGuard) {
   view_.current = false;
   const std::optional<AttemptReport> guarded = Guard();
   ASSERT_TRUE(guarded);
-  EXPECT_FALSE(guarded->outcomes[0].answer.ToString().ends_with(kGuardRemark));
+  EXPECT_EQ(ruling_.rule, OutcomeRule::kPrimaryUnknown);
 }
 
 TEST_F(RefusalGuardTest, AKnownRecipientIsDeferredUntilALaterSuccessOrForAnHour) {
@@ -116,7 +115,9 @@ TEST_F(RefusalGuardTest, AKnownRecipientIsDeferredUntilALaterSuccessOrForAnHour)
   const std::optional<AttemptReport> first = Guard();
   ASSERT_TRUE(first);
   EXPECT_EQ(first->wait, kRefusalRecheck);
-  LastAttempt(550, "User unknown / " + first->outcomes[0].answer.lines.back());
+  LastAttempt(550, "User unknown");
+  unit_.mutable_recipients(0)->set_rule(std::string(RuleName(*ruling_.rule)));
+  unit_.mutable_recipients(0)->set_final_after_us(absl::ToUnixMicros(ruling_.final_after));
   state_.refuted[NameHash("a.test")] = now_ - absl::Minutes(6);
   report_.ended = now_ + absl::Minutes(59);
   EXPECT_TRUE(Guard());
@@ -125,7 +126,7 @@ TEST_F(RefusalGuardTest, AKnownRecipientIsDeferredUntilALaterSuccessOrForAnHour)
   report_.ended = now_;
   state_.refuted[NameHash("a.test")] = now_ - absl::Minutes(5);
   EXPECT_FALSE(Guard());
-  LastAttempt(550, "Nein / " + first->outcomes[0].answer.lines.back());
+  LastAttempt(550, "Nein");
   EXPECT_TRUE(Guard()) << "these words may be about the sender or this node";
 }
 

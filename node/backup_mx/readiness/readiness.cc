@@ -41,8 +41,6 @@ std::vector<MxListener> MxListenersOf(const peer_call::Ports& ports) {
 }
 
 absl::StatusOr<readiness::Answer> ReadAnswer(const absl::StatusOr<peer_call::Answer>& answer) {
-  if (absl::IsUnimplemented(answer.status()))
-    return absl::UnimplementedError("its version is too old");
   if (!answer.ok()) return answer.status();
   readiness::Answer read;
   if (!read.ParseFromString(answer->readiness().answer()))
@@ -87,7 +85,6 @@ Readiness::Readiness(Parts parts)
   parts_.duties.Add({.name = "hosted_readiness",
                      .context = rounds_,
                      .interval = absl::Seconds(1),
-                     .feature = Feature::kReadinessRecord,
                      .leader_of = kControlGroup,
                      .pass = [this](const DutyPass& pass) { ContinueRound(pass); }});
 }
@@ -328,7 +325,7 @@ std::vector<Problem> Readiness::Problems() const {
 
 void Readiness::Remember(const std::vector<ReadinessReport>& reports, CheckOccasion occasion,
                          const std::string& actor) {
-  if (reports.empty() || !parts_.level.Has(Feature::kReadinessRecord)) return;
+  if (reports.empty()) return;
   RecordEdit edit = parts_.record_store.EditOf(kReadinessKind, kReadinessName);
   const readiness::Failures before = Current();
   readiness::Failures failures = before;

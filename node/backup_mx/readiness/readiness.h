@@ -3,7 +3,7 @@
 // (readiness_findings.h). The node that is asked looks up DNS, has each MX port tested by another
 // node, and has all nodes probe the primary (recipient_probes.h). It sends no message.
 //
-// From feature level 7 on, the failures are a replicated record, which every check updates. The
+// The failures are a replicated record, which every check updates. The
 // control group's leader checks all domains every kInterval, and the failing ones every
 // kIntervalWhileFailing, or when mail has been delivered for one since the last round. A new leader
 // begins such a round anew.

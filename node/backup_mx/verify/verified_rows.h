@@ -5,7 +5,7 @@
 //   table                      key                                value
 //   verified                   local part, unquoted, lower case   "SECONDS" or "SECONDS SPELLING"
 //   runtime/catch_all          "check"                            "SECONDS 0|1 PRIMARY"
-//   runtime/deleted_mailboxes  number of a slot; from level 4 on  "SECONDS LOCAL_PART"
+//   runtime/deleted_mailboxes  number of a slot                   "SECONDS LOCAL_PART"
 //   verified_subdomains        a subdomain that has lists above   empty
 //
 // Threads: values and pure functions; UnwrittenRows is thread-compatible.

@@ -204,7 +204,7 @@ bool Verifier::Forget(const std::string& domain, const std::string& key, TableBa
   const VerifiedRowKey row{kVerifiedTable, domain, key};
   if (!ReadRow(row)) return false;
   VerifiedRowChanges rows{{row, std::nullopt}};
-  if (parts_.level.Has(Feature::kPrimaryFaults)) AddDeletedMailboxes(parts_.clock.Now(), &rows);
+  AddDeletedMailboxes(parts_.clock.Now(), &rows);
   AddRowChanges(rows, batch);
   MutexLock lock(mutex_);
   // A confirmation that is not written yet would restore the row.
@@ -269,7 +269,7 @@ void Verifier::Learn(const ProbePlan& plan, const RcptProbeResult& result,
       std::erase_if(rows, [](const auto& row) { return row.first.table == kVerifiedTable; });
     const auto check = rows.find({kCatchAllTable, facts->name, std::string(kCatchAllCheckKey)});
     if (check != rows.end()) facts->check = CatchAllCheck::Decode(*check->second);
-    if (parts_.level.Has(Feature::kPrimaryFaults)) AddDeletedMailboxes(parts_.clock.Now(), &rows);
+    AddDeletedMailboxes(parts_.clock.Now(), &rows);
     unwritten_.Add(std::move(rows));
   }
   if (accepted_all || is_list_only || !VerificationCore::AcceptsAll(*facts)) return;

@@ -40,7 +40,7 @@ class ExpansionTest : public ::testing::Test {
 
   ExpansionTest() {
     for (const Group& group : groups_) readers_.push_back(&group.rows);
-    Raise(queue::kMailingStateVersion);
+    Raise(queue::kCampaignPartsStateVersion);
     definition_.set_id(id_.ToString());
     definition_.set_name("News\r\nBcc: x@y.test");
     definition_.set_created_us(absl::ToUnixMicros(now_));
@@ -353,7 +353,6 @@ TEST_F(ExpansionTest, CancelEndsAllButAttemptsWithAnIntent) {
 }
 
 TEST_F(ExpansionTest, CancelRecordsQueuedAndUnexpandedRecipientsApartFromTheFailures) {
-  Raise(queue::kCampaignPartsStateVersion);
   AddBatch(0, 250);
   AddBatch(1, 10);
   Start(2);
@@ -378,7 +377,6 @@ TEST_F(ExpansionTest, CancelRecordsQueuedAndUnexpandedRecipientsApartFromTheFail
 }
 
 TEST_F(ExpansionTest, CancelAlsoEndsWithAFullDisk) {
-  Raise(queue::kCampaignPartsStateVersion);
   AddBatch(0, 3);
   Start(1);
   has_room_ = false;
@@ -536,7 +534,6 @@ TEST_F(ExpansionTest, ACampaignIsCountedAndStoppedInEveryGroup) {
 }
 
 TEST_F(ExpansionTest, ACampaignCountsPausesAndCancelsItsParts) {
-  Raise(queue::kCampaignPartsStateVersion);
   const QueueId campaign = *QueueId::Parse("Z000000000000001");
   definition_.mutable_envelope()->set_mailing(campaign.ToString());
   definition_.mutable_envelope()->set_campaign("May");

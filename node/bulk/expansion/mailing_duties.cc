@@ -42,12 +42,9 @@ MailingDuties::MailingDuties(Parts parts) : parts_(std::move(parts)) {
   parts_.duties.Add({.name = "mailing_changes",
                      .context = parts_.apply,
                      .interval = kChangesPollInterval,
-                     .feature = Feature::kMailings,
                      .pass = [this](const DutyPass&) { FollowChanges(); }});
-  parts_.duties.Add({.name = "mailings",
-                     .context = parts_.apply,
-                     .feature = Feature::kMailings,
-                     .pass = [this](const DutyPass&) { Pass(); }});
+  parts_.duties.Add(
+      {.name = "mailings", .context = parts_.apply, .pass = [this](const DutyPass&) { Pass(); }});
 }
 
 bool MailingDuties::HasWork() const {

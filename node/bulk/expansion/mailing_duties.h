@@ -8,8 +8,7 @@
 // Expansion, sweeps and purges yield to other commands. A node has at most kLargeWritesMax of them
 // in flight, and if they take longer than a tick, it waits as long again before the next ones.
 //
-// A cluster that never had a mailing pays one read for each group every 100 ms, and nothing below
-// feature level 3.
+// A cluster that never had a mailing pays one read for each group every 100 ms.
 // Threads:  two duties of the apply context.
 // Lifetime: everything in Parts outlives it; the apply context is stopped before it is destroyed.
 // Errors:   a lost or refused proposal is planned anew after a second. A damaged batch is fetched

@@ -216,8 +216,7 @@ void MailingPlanner::Finish(const queue::MailingStatus& status) {
 
 // A cancellation must also end with a full disk or a lost batch. Then a sweep drops the batch.
 bool MailingPlanner::RecordCancelled(const queue::NumberedBatch& batch) {
-  if (queue::ReadStateVersion(rows_).value_or(0) < queue::kCampaignPartsStateVersion ||
-      batch.number >= state_.batches() || !in_.may_expand) {
+  if (batch.number >= state_.batches() || !in_.may_expand) {
     return false;
   }
   Expand(batch);
@@ -254,9 +253,7 @@ void MailingPlanner::Advance() {
   if (!messages.empty() || (has_batch && (cancelled || next->front().number >= state_.batches()))) {
     command::Command command = NewCommand();
     command::SweepMailing& sweep = *command.mutable_mailing()->mutable_sweep();
-    if (queue::ReadStateVersion(rows_).value_or(0) >= 4) {
-      sweep.set_keep_seconds(in_.keep_removed_seconds);
-    }
+    sweep.set_keep_seconds(in_.keep_removed_seconds);
     for (const queue::QueueId& message : messages) sweep.add_queue_ids(message.ToString());
     return Propose(in_.group, std::move(command));
   }

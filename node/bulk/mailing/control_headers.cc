@@ -20,11 +20,6 @@ absl::StatusOr<ProviderOptions> TakeControlHeaders(
   for (auto header = headers.begin(); header != headers.end();) {
     const std::optional<MailProvider> provider = ProviderOfField(header->name());
     if (!provider || LeadsToProvider(policy->FirstRouteFor("*", from), *provider)) {
-      if (provider && !parts.level.Has(Feature::kProviderBinding) &&
-          EffectOfField(header->name(), header->value()) != FieldEffect::kLabel) {
-        HOLDFAST_RETURN_IF_ERROR(
-            CheckUnboundRoute(policy->RouteFor("*", from), {ProviderName(*provider)}));
-      }
       ++header;
       continue;
     }
@@ -55,7 +50,6 @@ std::string WithControlValues(const std::string& metadata, const TextByName& val
 
 absl::Status TakeRecipientControls(const MailingParts& parts, const std::string& from,
                                    const std::string& metadata, RequestRecipients& recipients) {
-  if (!parts.level.Has(Feature::kProviderFields)) return absl::OkStatus();
   for (admin::MailingRecipient& one : recipients) {
     HOLDFAST_ASSIGN_OR_RETURN(
         const ProviderOptions options,
@@ -70,7 +64,7 @@ absl::Status TakeRecipientControls(const MailingParts& parts, const std::string&
 absl::StatusOr<admin::CreateMailingRequest> WithoutControlHeaders(
     const MailingParts& parts, admin::CreateMailingRequest request) {
   const absl::StatusOr<smtp::NamedAddress> from = smtp::ParseNamedAddress(request.content().from());
-  if (!from.ok() || !parts.level.Has(Feature::kProviderFields)) return request;
+  if (!from.ok()) return request;
   HOLDFAST_ASSIGN_OR_RETURN(const ProviderOptions options,
                             TakeControlHeaders(parts, from->address, /*allows_tags=*/true,
                                                *request.mutable_content()->mutable_headers()));
@@ -85,7 +79,7 @@ absl::StatusOr<admin::CreateMailingRequest> WithoutControlHeaders(
 }
 
 absl::Status BindToProviders(
-    const MailingParts& parts, const MailingRules& rules,
+    const MailingRules& rules,
     const google::protobuf::RepeatedPtrField<admin::MailingHeader>& headers,
     google::protobuf::RepeatedPtrField<std::string>* providers) {
   for (const admin::MailingHeader& header : headers) {
@@ -97,7 +91,7 @@ absl::Status BindToProviders(
     const FieldEffect effect = EffectOfField(header.name(), header.value());
     HOLDFAST_RETURN_IF_ERROR(
         CheckFieldAgainstRules(format("headers/{}", header.name()), effect, rules.matching()));
-    if (effect == FieldEffect::kLabel || !parts.level.Has(Feature::kProviderBinding)) continue;
+    if (effect == FieldEffect::kLabel) continue;
     std::string name = ProviderName(*provider);
     if (std::count(providers->begin(), providers->end(), name) == 0)
       providers->Add(std::move(name));

@@ -1,6 +1,6 @@
 // node/bulk/mailing/control_headers.h
 // Turns providers' control fields among a mailing's headers into its tags and metadata, unless the
-// next hop is that provider. Below feature level 4 nothing changes.
+// next hop is that provider.
 // Threads: thread-safe. Errors: kInvalidArgument names a field that a mailing cannot honour.
 #pragma once
 
@@ -22,7 +22,7 @@ absl::Status TakeRecipientControls(const MailingParts& parts, const std::string&
 // For the headers that those two have left. Adds the providers to which they bind a message, and
 // fails as CheckFieldAgainstRules() does (provider_fields.h).
 absl::Status BindToProviders(
-    const MailingParts& parts, const MailingRules& rules,
+    const MailingRules& rules,
     const google::protobuf::RepeatedPtrField<admin::MailingHeader>& headers,
     google::protobuf::RepeatedPtrField<std::string>* providers);
 

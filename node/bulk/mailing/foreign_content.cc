@@ -84,21 +84,4 @@ std::string ForeignTagsWarning(const admin::MailingContent& content) {
       tags);
 }
 
-absl::StatusOr<smtp::MessageTemplate> CompileForCluster(const admin::CreateMailingRequest& request,
-                                                        const MailingParts& parts) {
-  if (request.content().provider_dialect()) {
-    HOLDFAST_RETURN_IF_ERROR(parts.level.Needs(Feature::kStoredTemplates));
-  }
-  HOLDFAST_ASSIGN_OR_RETURN(
-      smtp::MessageTemplate compiled,
-      CompileMailing(request.content(), parts.level.Has(Feature::kProviderEngines)));
-  if (compiled.uses_handlebars() && !parts.level.Has(Feature::kHandlebars)) {
-    return MakeStatus(absl::StatusCode::kInvalidArgument,
-                      "if, unless, each, with and else need feature level {}; until then, write "
-                      "{{{{#name}}}}...{{{{/name}}}}, or {{{{^name}}}} for the opposite",
-                      LevelOf(Feature::kHandlebars));
-  }
-  return compiled;
-}
-
 }  // namespace holdfast::node

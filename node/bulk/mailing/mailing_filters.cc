@@ -285,8 +285,6 @@ class FilterSession {
     HOLDFAST_ASSIGN_OR_RETURN(std::vector<std::string> added,
                               FieldsAddedByFilters(rendered.header, filtered.header));
     if (added.empty()) return absl::OkStatus();
-    if (!parts_.level.Has(Feature::kRules))
-      return UnsupportedFilterAction("adds a field below feature level 5");
     // A recipient with `rules` names its envelope recipients itself.
     if (!recipient->has_rules()) {
       command::Recipient& only = *recipient->add_delivered_to();

@@ -144,8 +144,7 @@ absl::StatusOr<int64_t> MailingMicros(std::string_view field,
 
 }  // namespace
 
-absl::StatusOr<smtp::MessageTemplate> CompileMailing(const admin::MailingContent& content,
-                                                     bool has_engines) {
+absl::StatusOr<smtp::MessageTemplate> CompileMailing(const admin::MailingContent& content) {
   smtp::Draft draft;
   const absl::StatusOr<smtp::NamedAddress> from = smtp::ParseNamedAddress(content.from());
   if (!from.ok()) return Annotate(from.status(), "from");
@@ -176,7 +175,7 @@ absl::StatusOr<smtp::MessageTemplate> CompileMailing(const admin::MailingContent
           "provider_engine: expected sendgrid or mailgun, with provider_dialect");
     }
     using enum smtp::TemplateEngine;
-    if (has_engines) options.engine = engine == "mailgun" ? kMailgun : kSendGrid;
+    options.engine = engine == "mailgun" ? kMailgun : kSendGrid;
   }
   options.placeholders.assign(content.placeholders().begin(), content.placeholders().end());
   options.unsubscribe_placeholders.assign(content.unsubscribe_placeholders().begin(),
@@ -328,7 +327,7 @@ std::string MailingDigest(const admin::CreateMailingRequest& request) {
   essential.clear_no_warnings();
   essential.clear_allow_dead_link();
   essential.clear_joins_campaign();
-  // Nodes of 0.6.0 do not set these for the same HTTP request.
+  // Digests that 0.6.0 stored for the same HTTP request lack these.
   essential.clear_ignored_options();
   if (essential.has_content()) essential.mutable_content()->clear_provider_engine();
   return MailingSha256(essential.SerializeAsString());

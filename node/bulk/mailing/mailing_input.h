@@ -32,9 +32,7 @@ inline constexpr absl::Duration kMailingStartAheadMax = absl::Hours(30 * 24);
 using RequestRecipients = google::protobuf::RepeatedPtrField<admin::MailingRecipient>;
 using StoredRecipients = std::vector<command::MailingRecipient>;
 
-// `has_engines`: the cluster is at Feature::kProviderEngines.
-absl::StatusOr<smtp::MessageTemplate> CompileMailing(const admin::MailingContent& content,
-                                                     bool has_engines = false);
+absl::StatusOr<smtp::MessageTemplate> CompileMailing(const admin::MailingContent& content);
 // The name, tags and metadata.
 absl::Status CheckMailingLabels(const admin::CreateMailingRequest& request);
 

@@ -31,7 +31,6 @@ MailingRules::MailingRules(const NodeEnv& env, const TableReader& tables, const 
     : policy_(env.policy.Current()),
       accounts_(env.health.local_accounts()),
       tables_(tables),
-      expands_aliases_(env.level.Has(Feature::kRules)),
       from_(from),
       rules_(policy_->settings(), {smtp::IpAddress::Parse(client), user}, from),
       message_(rules_.ForMessage()) {}
@@ -96,8 +95,7 @@ absl::Status MailingRules::ApplyTo(const smtp::MessageTemplate& compiled,
 
 absl::StatusOr<Resolution> MailingRules::Expand(const smtp::Path& address) const {
   // An alias that the policy suppresses must end as suppressed, and not reach its targets.
-  if (!expands_aliases_ || policy_->Suppressed(address.mailbox()) != nullptr)
-    return UnaliasedAddress(address);
+  if (policy_->Suppressed(address.mailbox()) != nullptr) return UnaliasedAddress(address);
   absl::StatusOr<Resolution> found = ExpandAlias(address, *policy_, StoredLists(tables_));
   if (!absl::IsFailedPrecondition(found.status())) return found;
   // The cause may name other addresses.

@@ -46,7 +46,6 @@ class MailingRules {
   const std::shared_ptr<const PolicySnapshot> policy_;
   const LocalAccounts& accounts_;
   const TableReader& tables_;
-  const bool expands_aliases_;  // A batch can hold their targets.
   const smtp::Path from_;
   const MatchingRules rules_;
   const MessageActions message_;

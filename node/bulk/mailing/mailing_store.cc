@@ -164,12 +164,6 @@ absl::Status MailingStore::CheckBatches(const queue::QueueId& id, uint32_t batch
 absl::Status MailingStore::Propose(GroupId group, queue::MailingProposal given,
                                    absl::Time deadline) const {
   deadline = std::min(deadline, parts_.clock.Now() + kMailingStepMax);
-  const absl::StatusOr<uint32_t> version =
-      queue::ReadStateVersion(GroupReader(*parts_.groups.Rows(group)));
-  if (version.value_or(0) < queue::kMailingStateVersion) {
-    return MakeStatus(absl::StatusCode::kUnavailable,
-                      "queue group {} is not at feature level 3 yet; try again", group.value());
-  }
   const std::vector<raft::Body> bodies = BodiesOf(std::move(given.bodies));
   bool is_unknown = false;
   raft::ProposeResult result;

@@ -180,8 +180,7 @@ absl::Status MailingWarnings::FindSuppressed(const std::string& user, const std:
   HOLDFAST_ASSIGN_OR_RETURN(
       const std::optional<Suppression> row,
       FindSuppression(parts_.tables, address, {user, stream.name, stream.bulk, from},
-                      {*policy, *records, parts_.level.Has(Feature::kOptOuts)},
-                      parts_.clock.Now()));
+                      {*policy, *records}, parts_.clock.Now()));
   if (row) {
     const absl::Status why =
         WithRemedy(MakeStatus(absl::StatusCode::kFailedPrecondition, "{} is suppressed ({})",

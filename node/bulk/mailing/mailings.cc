@@ -71,7 +71,6 @@ class MailingWrite {
   absl::Status Change(const admin::ChangeMailingRequest& request);
 
  private:
-  absl::Status CheckLevel() const;
   // Sets `id_`, and returns the mailing once its home group and that of `batch` are current here.
   absl::StatusOr<queue::MailingStatus> Open(const std::string& id, uint32_t batch = 0);
   absl::Status Describe();
@@ -89,8 +88,7 @@ class MailingWrite {
             [this](const auto& compiled, const auto& given, command::MailingRecipient* one) {
               *one->mutable_providers() = definition_.providers();
               HOLDFAST_RETURN_IF_ERROR(owner_.rules->ApplyTo(compiled, one));
-              return BindToProviders(parts_, *owner_.rules, given.headers(),
-                                     one->mutable_providers());
+              return BindToProviders(*owner_.rules, given.headers(), one->mutable_providers());
             },
             &valid_rows_};
   }
@@ -136,13 +134,7 @@ class MailingWrite {
   bool asks_for_draft_ = false;
 };
 
-absl::Status MailingWrite::CheckLevel() const {
-  const absl::Status level = parts_.level.Needs(Feature::kMailings);
-  return level.ok() ? level : absl::UnimplementedError(level.message());
-}
-
 absl::StatusOr<queue::MailingStatus> MailingWrite::Open(const std::string& id, uint32_t batch) {
-  HOLDFAST_RETURN_IF_ERROR(CheckLevel());
   HOLDFAST_RETURN_IF_ERROR(parts_.health.MayStamp());
   HOLDFAST_ASSIGN_OR_RETURN(id_, ParseMailingId(id));
   HOLDFAST_RETURN_IF_ERROR(
@@ -314,8 +306,7 @@ void MailingWrite::Define(const admin::CreateMailingRequest& request,
   envelope.set_content_bytes(compiled.estimated_bytes());
   envelope.set_stream(owner_.stream.name);
   envelope.set_bulk(owner_.stream.bulk);
-  envelope.set_ignores_opt_outs(caller_.is_personal && !owner_.stream.bulk &&
-                                parts_.level.Has(Feature::kOptOuts));
+  envelope.set_ignores_opt_outs(caller_.is_personal && !owner_.stream.bulk);
   *envelope.mutable_tags() = request.tags();
   envelope.set_metadata(request.metadata());
   if (owner_.stream.allow_tracking) {
@@ -323,11 +314,8 @@ void MailingWrite::Define(const admin::CreateMailingRequest& request,
     envelope.set_track_clicks(request.track_clicks());
     envelope.set_track_text_clicks(request.track_text_clicks());
   }
-  if (parts_.level.Has(Feature::kIgnoredOptions)) {
-    MailingWarnings::AddIgnoredOptions(request, owner_.stream, &envelope);
-  }
-  if (request.joins_campaign() && !request.name().empty() &&
-      parts_.level.Has(Feature::kCampaignParts)) {
+  MailingWarnings::AddIgnoredOptions(request, owner_.stream, &envelope);
+  if (request.joins_campaign() && !request.name().empty()) {
     envelope.set_campaign(request.name());
     envelope.set_mailing(
         CampaignId(UserIdScope(*parts_.records.Current(), owner_.user), request.name()));
@@ -365,7 +353,6 @@ absl::Status MailingWrite::Warn(const admin::CreateMailingRequest& request,
 
 absl::Status MailingWrite::Create(const admin::CreateMailingRequest& given,
                                   MailingWarnings& warnings) {
-  HOLDFAST_RETURN_IF_ERROR(CheckLevel());
   const std::string user = caller_.user.value_or(UserName(given.user()));
   if (user.empty() && (caller_.user || !given.user().empty())) {
     return absl::InvalidArgumentError("user: the name is not valid");
@@ -391,11 +378,11 @@ absl::Status MailingWrite::Create(const admin::CreateMailingRequest& given,
   HOLDFAST_ASSIGN_OR_RETURN(const MailingTimes times, ReadMailingTimes(start, parts_.clock.Now()));
   HOLDFAST_RETURN_IF_ERROR(CheckMailingLabels(request));
   HOLDFAST_ASSIGN_OR_RETURN(const smtp::MessageTemplate compiled,
-                            CompileForCluster(request, parts_));
+                            CompileMailing(request.content()));
   HOLDFAST_RETURN_IF_ERROR(
       CheckOwner(user, request.stream(), compiled.from_address(), compiled.estimated_bytes()));
-  HOLDFAST_RETURN_IF_ERROR(BindToProviders(parts_, *owner_.rules, request.content().headers(),
-                                           definition_.mutable_providers()));
+  HOLDFAST_RETURN_IF_ERROR(
+      BindToProviders(*owner_.rules, request.content().headers(), definition_.mutable_providers()));
   StoredRecipients recipients;
   if (!request.draft()) {
     const RecipientRules rules = RulesFor(request.skip_invalid(), request.keep_duplicates());
@@ -637,7 +624,7 @@ absl::Status MailingWrite::Change(const admin::ChangeMailingRequest& request) {
   // What was reported during the pause must not begin the next one. Owners cannot reset the rates
   // with a pause of their own.
   if (change.verb() == ChangeMailing::RESUME && before.state.has_judged() &&
-      !actor.starts_with(kUserActorPrefix) && parts_.level.Has(Feature::kCampaignParts)) {
+      !actor.starts_with(kUserActorPrefix)) {
     *change.mutable_judged() = queue::RatesOf(before.stats);
   }
   if (queue::IsCampaign(id_)) *change.mutable_campaign() = definition_;

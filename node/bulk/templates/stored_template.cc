@@ -40,8 +40,7 @@ absl::StatusOr<std::string> CheckedTemplateName(std::string_view name) {
   return smtp::ToLowerAscii(name);
 }
 
-absl::Status CheckStoredTemplate(const StoredTemplate& stored, bool provider_dialect,
-                                 bool has_engines) {
+absl::Status CheckStoredTemplate(const StoredTemplate& stored, bool provider_dialect) {
   HOLDFAST_RETURN_IF_ERROR(CheckTemplateLabel("tag", stored.tag(), kTemplateNameBytesMax));
   if (stored.description().size() > kTemplateDescriptionBytesMax || !IsUtf8(stored.description())) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,
@@ -63,7 +62,7 @@ absl::Status CheckStoredTemplate(const StoredTemplate& stored, bool provider_dia
   options.allow_raw_html = stored.allow_raw_html();
   options.provider_dialect = provider_dialect;
   // The engines accept the same texts.
-  if (provider_dialect && has_engines) options.engine = smtp::TemplateEngine::kSendGrid;
+  if (provider_dialect) options.engine = smtp::TemplateEngine::kSendGrid;
   return smtp::MessageTemplate::Compile(draft, options).status();
 }
 

@@ -31,9 +31,7 @@ absl::StatusOr<StoredTemplate> UnknownTemplate(std::string_view name);
 // The stored form: without surrounding blanks, and with ASCII letters in lower case.
 absl::StatusOr<std::string> CheckedTemplateName(std::string_view name);
 // Checks sizes, addresses and syntax. `provider_dialect`: see smtp::TemplateOptions.
-// `has_engines`: the cluster is at Feature::kProviderEngines.
-absl::Status CheckStoredTemplate(const StoredTemplate& stored, bool provider_dialect,
-                                 bool has_engines = false);
+absl::Status CheckStoredTemplate(const StoredTemplate& stored, bool provider_dialect);
 
 // Puts the template's text and HTML, where it has them, into the draft. Its From, Reply-To and
 // subject apply only if the draft has none.

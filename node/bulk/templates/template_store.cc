@@ -108,8 +108,7 @@ absl::StatusOr<StoredTemplate> TemplateStore::TryChange(std::string_view user,
   }
   HOLDFAST_RETURN_IF_ERROR(edit(stored, /*is_new=*/!found.row));
   stored.set_updated_us(now_us);
-  HOLDFAST_RETURN_IF_ERROR(
-      CheckStoredTemplate(stored, provider_dialect, parts_.level.Has(Feature::kProviderEngines)));
+  HOLDFAST_RETURN_IF_ERROR(CheckStoredTemplate(stored, provider_dialect));
   if (!found.row && found.list && found.list->rows >= kTemplatesPerUserMax) {
     return MakeStatus(absl::StatusCode::kFailedPrecondition,
                       "a user has at most {} templates; delete one first", kTemplatesPerUserMax);
@@ -128,7 +127,6 @@ absl::StatusOr<StoredTemplate> TemplateStore::TryChange(std::string_view user,
 absl::StatusOr<StoredTemplate> TemplateStore::Change(std::string_view user, std::string_view name,
                                                      bool provider_dialect, const Edit& edit,
                                                      absl::Time deadline) {
-  HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kStoredTemplates));
   HOLDFAST_RETURN_IF_ERROR(parts_.may_grow());
   HOLDFAST_ASSIGN_OR_RETURN(const std::string key, CheckedTemplateName(name));
   while (true) {

@@ -134,7 +134,7 @@ class MessageLinker {
         FindSuppression(
             suppression_.parts().tables.reader(), message_.recipients.front(),
             {.owner = origin_->owner, .stream = origin_->stream, .has_unsubscribe_link = true},
-            {*policy_, *records, env_.level.Has(Feature::kOptOuts)}, env_.clock.Now()));
+            {*policy_, *records}, env_.clock.Now()));
     if (!row || !row->is_opt_out() || row->stream == origin_->stream) return absl::OkStatus();
     const StreamSettings* bulk =
         row->only_stream ? FindStream(policy_->settings(), row->stream) : nullptr;
@@ -172,7 +172,7 @@ class MessageLinker {
       if (!written.ok()) return absl::UnavailableError(written.message());
     }
     Token token = TokenOf(origin);
-    if (env_.level.Has(Feature::kSenderInLink)) token.sender = CanonicalDomainOf(message_.sender);
+    token.sender = CanonicalDomainOf(message_.sender);
     return suppression_.keys().UnsubscribeUrl(stream->unsubscribe_url, token);
   }
 

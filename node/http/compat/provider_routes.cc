@@ -96,7 +96,6 @@ ProviderResult SendAsMailing(const ProviderParts& parts, const ApiRequest& reque
 // These APIs have no idempotency key, so each request is new mail, even if it equals another.
 ProviderResult SendProviderMail(const ProviderParts& parts, const ApiRequest& request,
                                 ProviderMail mail) {
-  if (!parts.level.Has(Feature::kProviderEngines)) mail.engine = smtp::TemplateEngine::kNone;
   if (mail.is_mailing) return SendAsMailing(parts, request, std::move(mail));
   absl::StatusOr<ApiMessage> message = MessageOf(std::move(mail));
   if (!message.ok()) return {ProblemOf(message.status())};

@@ -200,9 +200,7 @@ class WebhookSender::Worker {
       Log(LogLevel::kWarn, "webhook_event_refused",
           {{"webhook", row_.name}, {"status", answer.status}, {"id", verdict.event->id()}});
     }
-    if (is_set_aside && parts_.level.Has(Feature::kSetAsideEvents)) {
-      unrecorded_.emplace_back(*verdict.event, StoredError(failure));
-    }
+    if (is_set_aside) unrecorded_.emplace_back(*verdict.event, StoredError(failure));
     if (verdict.kind != WebhookWindow::Verdict::kFailed || cancelled_) return;
     if (answer.status == kGone) Pause();
     if (verdict.event) failure = Annotate(failure, format("event {}", verdict.event->id()));
@@ -220,7 +218,7 @@ class WebhookSender::Worker {
         parts_.clock.Now() - absl::FromUnixMicros(cursor_.failing_since_us()) - here;
     if (here < std::clamp(before, kWebhookTurnMin, kWebhookTurnMax)) return;
     const NodeId next = NextWebhookNode(parts_);
-    if (next == NodeId{} || !parts_.level.Has(Feature::kWebhookFailover)) return;
+    if (next == NodeId{}) return;
     cursor_.set_node_id(next.value());
     if (CommitWebhookCursor(parts_.groups, parts_.clock, group_, cursor_).ok())
       Log(LogLevel::kInfo, "webhook_moved", {{"webhook", row_.name}, {"to", next.value()}});

@@ -55,10 +55,6 @@ FirstAnswer ReadFirstAnswer(const IdempotencyKeys::Parts& parts, const Idempoten
   const std::unique_ptr<raft::StateReader> rows = parts.groups.Rows(claim.group);
   if (rows == nullptr) return absl::UnavailableError("this node has no replica of the queue yet");
   const GroupReader reader(*rows);
-  HOLDFAST_ASSIGN_OR_RETURN(const uint32_t version, queue::ReadStateVersion(reader));
-  if (version < queue::kIdempotencyStateVersion) {
-    return absl::UnavailableError("the queue is not at feature level 3 yet");
-  }
   HOLDFAST_ASSIGN_OR_RETURN(const auto row, queue::ReadIdempotencyKey(reader, claim.key));
   if (!row || row->expires_us() <= absl::ToUnixMicros(parts.clock.Now())) {
     return std::optional<std::string>();

@@ -12,7 +12,7 @@
 // Threads:  thread-safe. Find() blocks.
 // Lifetime: everything in Parts outlives it and its lookups.
 // Errors:   kInvalidArgument (see KeyReused()): the key is known with another digest.
-//           kUnavailable: the group has no leader, or is below feature level 3.
+//           kUnavailable: the group has no leader.
 #pragma once
 
 #include <absl/time/time.h>

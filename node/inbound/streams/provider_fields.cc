@@ -145,7 +145,7 @@ void ReplaceDateField(absl::Time date, std::string& content) {
 
 absl::StatusOr<ProviderFields> TakeProviderFields(std::string_view content,
                                                   const smtp::Envelope& envelope,
-                                                  const PolicySnapshot& policy, bool may_bind) {
+                                                  const PolicySnapshot& policy) {
   const ScannedHeader header = ScanForControls(content);
   if (!header.controls.empty())
     HOLDFAST_RETURN_IF_ERROR(CheckRecipientFields(header, envelope, policy));
@@ -177,13 +177,6 @@ absl::StatusOr<ProviderFields> TakeProviderFields(std::string_view content,
     if (!fields.content) fields.content.emplace().reserve(content.size());
     fields.content->append(content.substr(copied, begin - copied));
     copied = end;
-  }
-  if (!may_bind) {
-    for (const smtp::EnvelopeRecipient& one : envelope.recipients) {
-      HOLDFAST_RETURN_IF_ERROR(CheckUnboundRoute(
-          policy.RouteFor(RoutedAs(one, policy), envelope.reverse_path), fields.providers));
-    }
-    fields.providers.clear();
   }
   if (fields.content) fields.content->append(content.substr(copied));
   const absl::Time send_at = fields.options.send_at.value_or(envelope.received);
@@ -225,16 +218,6 @@ absl::Status CheckFieldAgainstRules(std::string_view name, FieldEffect effect,
   return BadParameter(name, format("it may name recipients, which the rule {} restricts; send one "
                                    "message for each recipient",
                                    rule->name));
-}
-
-absl::Status CheckUnboundRoute(const RouteSettings& in_use,
-                               const std::set<std::string>& providers) {
-  const std::string missed = MissedProvider(in_use, providers);
-  if (missed.empty()) return absl::OkStatus();
-  return MakeStatus(
-      absl::StatusCode::kUnavailable,
-      "only {} can carry out this message's control fields, and it is unavailable; try again later",
-      missed);
 }
 
 }  // namespace holdfast::node

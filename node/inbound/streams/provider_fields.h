@@ -36,11 +36,9 @@ struct ProviderFields {
 
 // `content` begins with the whole header section.
 // Errors: kInvalidArgument, with a message for the sender that names the field.
-//         kUnavailable: as CheckUnboundRoute(), unless the feature level `may_bind`.
 absl::StatusOr<ProviderFields> TakeProviderFields(std::string_view content,
                                                   const smtp::Envelope& envelope,
-                                                  const PolicySnapshot& policy,
-                                                  bool may_bind = true);
+                                                  const PolicySnapshot& policy);
 
 // Whether the route's next hop reads the provider's control fields.
 bool LeadsToProvider(const RouteSettings& route, MailProvider provider);
@@ -53,7 +51,5 @@ std::string MissedProvider(const RouteSettings& route, const std::set<std::strin
 // For a field that reaches its provider. kInvalidArgument: it could evade a rule on recipients.
 absl::Status CheckFieldAgainstRules(std::string_view name, FieldEffect effect,
                                     const MatchingRules& rules);
-// For mail that the feature level cannot bind. kUnavailable: it would now take another route.
-absl::Status CheckUnboundRoute(const RouteSettings& in_use, const std::set<std::string>& providers);
 
 }  // namespace holdfast::node

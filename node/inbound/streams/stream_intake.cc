@@ -70,19 +70,13 @@ absl::Status StreamIntake::Choose(const smtp::Envelope& envelope, const Parts& p
                                   std::shared_ptr<const std::string>* piece) {
   HOLDFAST_ASSIGN_OR_RETURN(StreamFields fields, TakeStreamFields(**piece));
   Replace(std::move(fields.content), piece);
-  ProviderFields foreign;
-  if (parts.level >= LevelOf(Feature::kProviderFields)) {
-    HOLDFAST_ASSIGN_OR_RETURN(
-        foreign, TakeProviderFields(**piece, envelope, parts.policy,
-                                    parts.level >= LevelOf(Feature::kProviderBinding)));
-  }
+  HOLDFAST_ASSIGN_OR_RETURN(ProviderFields foreign,
+                            TakeProviderFields(**piece, envelope, parts.policy));
   Replace(std::move(foreign.content), piece);
   options_ = std::move(foreign.options);
-  if (parts.level >= LevelOf(Feature::kIgnoredOptions)) {
-    ignored_options_ = envelope.ignored_options;
-    ignored_options_.insert(ignored_options_.end(), options_.ignored_options.begin(),
-                            options_.ignored_options.end());
-  }
+  ignored_options_ = envelope.ignored_options;
+  ignored_options_.insert(ignored_options_.end(), options_.ignored_options.begin(),
+                          options_.ignored_options.end());
   providers_ = std::move(foreign.providers);
   if (!providers_.empty()) {
     for (const smtp::EnvelopeRecipient& one : envelope.recipients)
@@ -111,10 +105,7 @@ absl::Status StreamIntake::Choose(const smtp::Envelope& envelope, const Parts& p
   ignores_opt_outs_ = bypasses && stream != nullptr;
   has_unsubscribe_link_ = (envelope.has_unsubscribe_link || fields.has_list_unsubscribe) &&
                           !bypasses && parts.level >= LevelOf(Feature::kLinkedMessages);
-  if (ignores_opt_outs_ && parts.level < LevelOf(Feature::kApiStream)) {
-    return absl::InvalidArgumentError("bypass_list_management needs feature level 4");
-  }
-  if (envelope.by_http && parts.level >= LevelOf(Feature::kApiStream)) stream_ = kApiStream;
+  if (envelope.by_http) stream_ = kApiStream;
   if (stream == nullptr) return absl::OkStatus();
   stream_ = stream->name;
   bulk_ = stream->bulk;

@@ -1,7 +1,6 @@
 // node/inbound/streams/stream_intake.h
 // StreamIntake puts one submission into its stream and campaign, and applies the providers' control
-// fields. The mail of untrusted clients is in no stream, and keeps its header fields. Use it only
-// from feature level 3 on.
+// fields. The mail of untrusted clients is in no stream, and keeps its header fields.
 // Threads: owned by the submission.
 #pragma once
 

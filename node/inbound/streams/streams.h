@@ -27,7 +27,7 @@ struct StreamRequest {
 
 // Without a name, a mailing takes the user's default BULK stream, or else `bulk`. Other mail takes
 // the user's default TRANSACTIONAL stream, or else the BULK one, or else none (nullptr). The result
-// lives as long as `policy`. The caller checks that the cluster is at feature level 3.
+// lives as long as `policy`.
 // kNotFound: there is no such stream. kPermissionDenied: the user may not use it.
 absl::StatusOr<const StreamSettings*> ChooseStream(const PolicySettings& policy,
                                                    const StreamRequest& request);

@@ -222,7 +222,7 @@ boost::asio::awaitable<absl::Status> GroupSubmission::Propose(command::Command c
 boost::asio::awaitable<absl::Status> GroupSubmission::Write(
     std::shared_ptr<const std::string> chunk) {
   const SubmitPath::Parts& parts = path_.parts_;
-  if (held_ == nullptr && parts.level.Has(Feature::kStreams)) {
+  if (held_ == nullptr) {
     const std::shared_ptr<const PolicySnapshot> policy = parts.policy.Current();
     absl::Status chosen = stream_.Inspect(
         *envelope_, {*policy, parts.groups, parts.level.agreed(), &parts.records}, &chunk);
@@ -306,12 +306,7 @@ command::Command GroupSubmission::EnqueueCommand(const smtp::FinalFacts& facts) 
   EncodeEnvelope(envelope, facts, header_bytes_, enqueue.mutable_envelope());
   if (DiscardReason(facts).empty())
     EncodeRules(envelope.rules, *policy, enqueue.mutable_envelope());
-  // A new node accepts mail before it has the group's rows, and mail without an origin is never
-  // signed. Apply stores the envelope at any state version, so the cluster's level is enough.
-  if (path_.parts_.level.Has(Feature::kRichEnvelopes) ||
-      path_.IsAtLevel(group_, LevelOf(Feature::kRichEnvelopes))) {
-    EncodeOrigin(envelope, facts, path_.node_, enqueue.mutable_envelope());
-  }
+  EncodeOrigin(envelope, facts, path_.node_, enqueue.mutable_envelope());
   enqueue.set_accepted_us(absl::ToUnixMicros(now));
   const RetrySettings& retry = policy->settings().destinations.at("*").retry;
   enqueue.set_expires_us(absl::ToUnixMicros(
@@ -342,8 +337,7 @@ command::Command GroupSubmission::EnqueueCommand(const smtp::FinalFacts& facts) 
 }
 
 raft::Body GroupSubmission::Compress(raft::Body piece) {
-  const bool wanted = path_.parts_.compress_bodies && path_.IsAtLevel(group_, 3);
-  raft::Body compressed = wanted ? CompressBody(*piece) : nullptr;
+  raft::Body compressed = path_.parts_.compress_bodies ? CompressBody(*piece) : nullptr;
   uncompressed_bytes_.push_back(compressed == nullptr ? 0 : static_cast<uint32_t>(piece->size()));
   return compressed == nullptr ? piece : compressed;
 }
@@ -491,20 +485,6 @@ void SubmitPath::Confirmed(const std::string& queue_id) {
 
 void SubmitPath::Unconfirmed(const std::string& queue_id) {
   if (parts_.replays != nullptr) parts_.replays->Unconfirmed(queue_id);
-}
-
-bool SubmitPath::IsAtLevel(GroupId group, uint32_t level) {
-  {
-    MutexLock lock(mutex_);
-    if (levels_[group] >= level) return true;
-  }
-  const std::unique_ptr<raft::StateReader> rows = parts_.groups.Rows(group);
-  if (rows == nullptr) return false;
-  // Rows that can't be read end the process elsewhere.
-  const uint32_t version = queue::ReadStateVersion(GroupReader(*rows)).value_or(1);
-  MutexLock lock(mutex_);
-  levels_[group] = version;
-  return version >= level;
 }
 
 std::string SubmitPath::NextQueueId() {

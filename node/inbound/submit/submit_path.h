@@ -103,9 +103,6 @@ class SubmitPath final : public smtp::MessageSink {
       std::optional<GroupId> group, std::shared_ptr<const smtp::Envelope> envelope,
       const std::string& queue_id);
 
-  // The group's commands may have what that feature level brought. Asks its rows until they say so.
-  bool IsAtLevel(GroupId group, uint32_t level);
-
   const Parts parts_;
   const NodeId node_;
   SenderRateLimiter* rates_ = nullptr;
@@ -113,7 +110,6 @@ class SubmitPath final : public smtp::MessageSink {
   const std::shared_ptr<ReplicationWindow> window_;  // Shared with callbacks of proposals.
   Mutex mutex_;
   queue::QueueIdGenerator ids_ ABSL_GUARDED_BY(mutex_);
-  std::map<GroupId, uint32_t> levels_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace holdfast::node

@@ -31,7 +31,7 @@ class SubmitPathTest : public testing::Test {
   explicit SubmitPathTest(bool with_replays = false)
       : health_(leaders_, 0),
         guard_(GuardParts(), GuardOptions()),
-        path_({TestEnv(groups_, policy_, clock_, health_, level_), leaders_, metrics_,
+        path_({TestEnv(groups_, policy_, clock_, health_), leaders_, metrics_,
                with_replays ? &guard_ : nullptr, kCommitTimeout, NodeMutation::kNone},
               NodeId{1}, 16 << 20, /*seed=*/1) {
     leaders_.Set(GroupId{2}, true);
@@ -139,7 +139,6 @@ class SubmitPathTest : public testing::Test {
   NodeMetrics metrics_{registry_};
   LeaderTable leaders_{3};
   PolicyHolder policy_;
-  FeatureLevel level_{kBuildLevels, nullptr};
   ManualClock clock_{absl::FromUnixSeconds(1'000'000)};
   NodeHealth health_;
   std::vector<absl::Status> verdicts_;
@@ -159,14 +158,10 @@ class SubmitPathTest : public testing::Test {
 };
 
 TEST_F(SubmitPathTest, TheOriginIsRecordedBeforeThisNodeHasTheGroupsRows) {
-  for (const uint32_t level : {1, 2}) {
-    level_.Agree(level);
-    const auto submission = Begin();
-    ASSERT_TRUE(Run(submission->Write(Text("Subject: a\r\n\r\nb\r\n"))).ok());
-    ASSERT_TRUE(Run(submission->Commit({})).ok());
-    EXPECT_EQ(commands_.back().enqueue().envelope().standing() == command::STANDING_STRANGER,
-              level == 2);
-  }
+  const auto submission = Begin();
+  ASSERT_TRUE(Run(submission->Write(Text("Subject: a\r\n\r\nb\r\n"))).ok());
+  ASSERT_TRUE(Run(submission->Commit({})).ok());
+  EXPECT_EQ(commands_.back().enqueue().envelope().standing(), command::STANDING_STRANGER);
 }
 
 TEST_F(SubmitPathTest, AMessageInOnePieceIsOneCommand) {

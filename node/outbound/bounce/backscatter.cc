@@ -1,7 +1,7 @@
 #include "node/outbound/bounce/backscatter.h"
 
 #include <algorithm>
-#include <map>
+#include <set>
 
 #include "node/replication/control/domain_patterns.h"
 #include "queue/state/forwarded_rows.h"
@@ -9,11 +9,11 @@
 namespace holdfast::node {
 namespace {
 
-// The withheld DSNs, by recipient, with the seconds for which the message is kept.
-std::map<uint32_t, uint32_t> WithheldDsns(const command::Envelope& envelope,
-                                          const std::vector<NoticeFact>& facts,
-                                          const PolicySnapshot& policy) {
-  std::map<uint32_t, uint32_t> withheld;
+// The withheld DSNs, by recipient.
+std::set<uint32_t> WithheldDsns(const command::Envelope& envelope,
+                                const std::vector<NoticeFact>& facts,
+                                const PolicySnapshot& policy) {
+  std::set<uint32_t> withheld;
   for (const NoticeFact& fact : facts) {
     if (DsnRestrictionFor(envelope, fact.recipient, policy, fact.evidence) !=
         DsnRestriction::kWithheld) {
@@ -22,10 +22,7 @@ std::map<uint32_t, uint32_t> WithheldDsns(const command::Envelope& envelope,
     queue::NoticeSubject subject;
     subject.notify = envelope.recipients(static_cast<int>(fact.recipient)).notify();
     subject.cause = fact.cause;
-    if (!queue::SenderWantsNotice(subject)) continue;
-    const bool failed = fact.cause == queue::NoticeCause::kFailed;
-    withheld[fact.recipient] =
-        failed ? static_cast<uint32_t>(absl::ToInt64Seconds(kKeepUnreportedFor)) : 0;
+    if (queue::SenderWantsNotice(subject)) withheld.insert(fact.recipient);
   }
   return withheld;
 }
@@ -85,27 +82,18 @@ DsnRestriction DsnRestrictionFor(const command::Envelope& envelope, uint32_t rec
 
 void MarkWithheldDsns(const command::Envelope& envelope, const std::vector<NoticeFact>& facts,
                       const PolicySnapshot& policy, command::AttemptOutcome* outcome) {
-  const std::map<uint32_t, uint32_t> withheld = WithheldDsns(envelope, facts, policy);
+  const std::set<uint32_t> withheld = WithheldDsns(envelope, facts, policy);
   for (command::RecipientOutcome& one : *outcome->mutable_recipients()) {
-    const auto found = withheld.find(one.recipient());
-    if (found == withheld.end()) continue;
-    one.set_dsn_withheld(true);
-    one.set_keep_seconds(std::max(one.keep_seconds(), found->second));
+    if (withheld.contains(one.recipient())) one.set_dsn_withheld(true);
   }
 }
 
 void MarkWithheldDsns(const command::Envelope& envelope, const std::vector<NoticeFact>& facts,
                       const PolicySnapshot& policy, command::Bounce* bounce) {
-  const std::map<uint32_t, uint32_t> withheld = WithheldDsns(envelope, facts, policy);
+  const std::set<uint32_t> withheld = WithheldDsns(envelope, facts, policy);
   if (withheld.empty()) return;
-  bounce->mutable_keep_seconds()->Resize(bounce->recipients_size(), 0);
-  bounce->mutable_dsn_withheld()->Resize(bounce->recipients_size(), false);
-  for (int i = 0; i < bounce->recipients_size(); ++i) {
-    const auto found = withheld.find(bounce->recipients(i));
-    if (found == withheld.end()) continue;
-    bounce->set_dsn_withheld(i, true);
-    bounce->set_keep_seconds(i, std::max(bounce->keep_seconds(i), found->second));
-  }
+  for (const uint32_t recipient : bounce->recipients())
+    bounce->add_dsn_withheld(withheld.contains(recipient));
 }
 
 }  // namespace holdfast::node

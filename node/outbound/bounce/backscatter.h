@@ -28,9 +28,6 @@
 
 namespace holdfast::node {
 
-// Below feature level 4, failed mail whose DSN is withheld is kept this long.
-inline constexpr absl::Duration kKeepUnreportedFor = absl::Hours(7 * 24);
-
 enum class DsnRestriction { kNone, kHeaderOnly, kWithheld };
 
 // Whether a recipient is listed, is the target of an alias, or was verified with the primary.

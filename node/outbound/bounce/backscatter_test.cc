@@ -16,8 +16,7 @@ class BackscatterTest : public testing::Test {
   BackscatterTest() {
     const auto read = ReadPolicy(R"(relay_domains { domain: "relay.test" }
                                     relay_domains { domain: ".parent.test" }
-                                    domain_profiles { name: "open" dsn: ALWAYS })",
-                                 {.feature_level = 3});
+                                    domain_profiles { name: "open" dsn: ALWAYS })");
     const auto hosted =
         HostedDomains().With({{"hosted.test", HostedSettings{"[primary.test]", "default", ""}},
                               {"open.test", HostedSettings{"[primary.test]", "open", ""}}},
@@ -88,7 +87,7 @@ TEST_F(BackscatterTest, RemovingADomainReleasesNoBackscatter) {
   EXPECT_EQ(For("removed.test"), DsnRestriction::kNone);
 }
 
-TEST_F(BackscatterTest, KeepsOnlyFailedMailWhoseSenderWantedADsn) {
+TEST_F(BackscatterTest, MarksOnlyMailWhoseSenderWantedADsn) {
   std::vector<NoticeFact> facts(4);
   facts[0].recipient = Add("hosted.test");
   facts[1].recipient = Add("hosted.test", queue::kNotifyNever);
@@ -105,9 +104,7 @@ TEST_F(BackscatterTest, KeepsOnlyFailedMailWhoseSenderWantedADsn) {
   MarkWithheldDsns(envelope_, facts, *policy_, &bounce);
   for (int i = 0; i < 4; ++i) {
     EXPECT_EQ(outcome.recipients(i).dsn_withheld(), i == 0 || i == 2) << i;
-    EXPECT_EQ(outcome.recipients(i).keep_seconds(), i == 0 ? 604'800u : 0u) << i;
     EXPECT_EQ(bounce.dsn_withheld(i), outcome.recipients(i).dsn_withheld()) << i;
-    EXPECT_EQ(bounce.keep_seconds(i), outcome.recipients(i).keep_seconds()) << i;
   }
 }
 

@@ -1,7 +1,7 @@
 // node/outbound/bounce/expiry.h
 // When queued mail expires. The current policy decides, so a changed expiry also applies to mail
 // that is already queued, and a destination's rule applies only to its recipients. The expiry
-// stored in the rows is that of the policy at acceptance; only older builds use it. Time during
+// stored in the rows is that of the policy at acceptance, and decides nothing. Time during
 // which the destination or the mailing is paused does not count, nor does the time before a
 // requested release. A stream's expiry overrides that of the destination.
 // Threads: any; pure.

@@ -81,8 +81,7 @@ void AddressOwnMail(const NodeEnv& env, command::Enqueue* enqueue, std::string* 
   command::Recipient& recipient = *envelope.mutable_recipients(0);
   const LocalAccounts& accounts = env.health.local_accounts();
   const smtp::Path original = MailboxPath(recipient.address());
-  if ((about == nullptr || accounts.Contains(*policy, original)) &&
-      env.level.Has(Feature::kReportSenders))
+  if (about == nullptr || accounts.Contains(*policy, original))
     envelope.set_sender(ReportSender(*policy, accounts.Resolve(*policy, original).domain_key));
   envelope.set_is_report(!envelope.sender().empty());
   const MatchingRules rules(policy->settings(), OwnMailClient(about),

@@ -35,7 +35,7 @@ void AddressOwnMail(const NodeEnv& env, command::Enqueue* enqueue, std::string* 
                     const command::Envelope* about = nullptr);
 
 // For an Enqueue that a new leader may repeat after a long downtime. A group
-// forgets a queue id an hour after the delivery, but this key only after 90 days. Feature level 3.
+// forgets a queue id an hour after the delivery, but this key only after 90 days.
 void UseQueueIdAsIdempotencyKey(command::Command* command);
 
 }  // namespace holdfast::node

@@ -101,8 +101,7 @@ bool Overcomes(const PathResult& probe, const PathResult& failure) {
   if (probe.phase == kRoute)
     return failure.phase == kRoute && probe.permanent && !failure.permanent;
   if (failure.phase <= kGreeting && !failure.refused) {
-    return (probe.phase > kGreeting || probe.refused) &&
-           !(probe.is_approximate && failure.permanent);
+    return probe.phase > kGreeting || probe.refused;
   }
   return probe.phase == kMail && probe.bytes >= failure.bytes &&
          (probe.eight_bit || !failure.eight_bit) && (probe.smtputf8 || !failure.smtputf8);

@@ -174,10 +174,4 @@ bool NeedsGuard(const smtp::RecipientOutcome& refused) {
   return cause == smtp::ReplyCause::kNoSuchRecipient || cause == smtp::ReplyCause::kServer;
 }
 
-bool RefusesRelayOrSender(const smtp::RecipientOutcome& one) {
-  const ReplyCause cause = one.answer.meaning.cause;
-  return one.outcome == OutcomeClass::kPermanent && one.answer.from_remote &&
-         (IsAboutSender(cause) || IsAboutAddress(one) || cause == ReplyCause::kUnencrypted);
-}
-
 }  // namespace holdfast::node

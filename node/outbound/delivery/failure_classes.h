@@ -38,8 +38,6 @@ struct PathResult {
   uint64_t bytes = 0;
   bool eight_bit = false;
   bool smtputf8 = false;
-  // From a build before 0.5.0, which reports only whether a host or DNS gave any answer.
-  bool is_approximate = false;
 };
 
 // Before RCPT, unrecognized words may be about anything. Afterwards they are about the mailbox.
@@ -60,8 +58,6 @@ bool IsAboutSender(smtp::ReplyCause cause);
 bool IsAboutAddress(const smtp::RecipientOutcome& one);
 // Our address, the sender's domain, unencrypted mail or relaying is refused.
 bool SuggestsWiderFault(const smtp::RecipientOutcome& refusal, bool configured);
-// The same below feature level 4, where only permanent refusals count.
-bool RefusesRelayOrSender(const smtp::RecipientOutcome& one);
 // It certainly means an unknown recipient or an oversized message, and needs no further evidence.
 bool IsConclusive(const smtp::RecipientOutcome& one);
 // For a reply of a configured next hop. `passed_spf`: the sender passed SPF on arrival.

@@ -36,9 +36,8 @@ class StsEnforcementTest : public testing::Test {
 
   ManualClock clock_{absl::FromUnixSeconds(1'798'000'000)};
   StsPolicyCache book_;
-  const FeatureLevel level_{LevelRange{1, 2, 2}, [](const absl::Status&) {}};
   boost::asio::io_context io_;
-  StsPolicyFetcher desk_{{book_, clock_, level_, nullptr}, io_.get_executor(), nullptr};
+  StsPolicyFetcher desk_{{book_, clock_, nullptr}, io_.get_executor(), nullptr};
   PolicySettings settings_;
   RouteSettings route_;
   const std::shared_ptr<const HostDemand> dane_ = std::make_shared<HostDemand>(

@@ -117,8 +117,7 @@ std::string SecurityOf(bool mx_signed, HostZone zone, TlsaState tlsa, StsState s
         absl::Hours(24)};
     cache.OnFetched("big.test", "1", /*for_mail=*/true, rules, clock.Now());
   }
-  const FeatureLevel level{LevelRange{1, 2, 2}, [](const absl::Status&) {}};
-  StsPolicyFetcher fetcher{{cache, clock, level, nullptr}, io.get_executor(), nullptr};
+  StsPolicyFetcher fetcher{{cache, clock, nullptr}, io.get_executor(), nullptr};
   StsEnforcement(&fetcher, PolicySettings(), RouteSettings(), "big.test", clock).Demand(&plan);
   return ShortNameOf(plan.hops.at(0).demand.get());
 }

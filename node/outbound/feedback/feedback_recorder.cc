@@ -90,13 +90,10 @@ bool FeedbackRecorder::IsRecorded(const command::Feedback& feedback) const {
 }
 
 void FeedbackRecorder::RecordHere(command::Feedback feedback, const Done& done) {
-  absl::Status refusal =
-      parts_.level.Needs(queue::IsOpenOrClick(feedback) ? Feature::kTracking : Feature::kFeedback);
-  if (refusal.ok()) refusal = parts_.may_stamp();
+  const absl::Status refusal = parts_.may_stamp();
   if (!refusal.ok()) return done(FeedbackResult(refusal));
   if (!feedback.address_hash().empty()) parts_.describe(feedback);
   feedback.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
-  if (!parts_.level.Has(Feature::kDoubtfulRefusals)) feedback.clear_doubtful();
   if (!parts_.level.Has(Feature::kLinkedMessages)) feedback.clear_from_domain();
   std::optional<command::Command> campaign = CampaignForHomeGroup(feedback, parts_);
   command::Command command;

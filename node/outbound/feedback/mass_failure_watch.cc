@@ -204,14 +204,12 @@ class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
     if (!evidence.ok()) return false;
     const absl::Time now = env_.clock.Now();
     const EvidenceScope scope = EvidenceScope::OfList(list.name);
-    const bool counts_everybody = env_.level.Has(Feature::kHostMassFailures);
-    if (!counts_everybody && !scope.is_domain()) return false;
-    const bool is_broken = counts_everybody && !BrokenEpisode(evidence->all, now).empty();
+    const bool is_broken = !BrokenEpisode(evidence->all, now).empty();
     bool is_done = !is_broken || ActOnBrokenReceiver(scope);
     bool has_refusals = false;
     // Newer refusals may yet join a recent one to their episode.
     const absl::Time recent = now - absl::Minutes(1);
-    const absl::Time needed = counts_everybody ? EvidenceNeededFrom(evidence->all, now) : now;
+    const absl::Time needed = EvidenceNeededFrom(evidence->all, now);
     const auto keep_last = [&](std::span<const RefusedRecipient> refusals, size_t count) {
       has_refusals |= !refusals.empty();
       for (; !refusals.empty() && !cleanup.full(); refusals = refusals.subspan(1)) {
@@ -317,7 +315,7 @@ class MassFailureWatch : public std::enable_shared_from_this<MassFailureWatch> {
     bool is_done = true;
     for (std::span<const RefusedRecipient> rest = refusals; !rest.empty();) {
       const size_t count = std::min(rest.size(), kWithdrawalsPerBatch);
-      SuppressionPlan plan(tables_.reader(), env_.clock.Now(), env_.level.agreed());
+      SuppressionPlan plan(tables_.reader(), env_.clock.Now());
       for (const RefusedRecipient& one : rest.first(count)) {
         if (!plan.Withdraw(one.address_hash, OwnerOfRefusal(one), until).ok()) return false;
       }
@@ -349,7 +347,6 @@ void AddMassFailureWatch(const NodeEnv& env, TableStore& tables,
   const auto watch = std::make_shared<MassFailureWatch>(env, tables, std::move(outcomes));
   env.duties.Add({.name = "mass_failures",
                   .context = env.background,
-                  .feature = Feature::kOptOuts,
                   .pass = [watch](const DutyPass& pass) { watch->Begin(pass); }});
 }
 

@@ -184,7 +184,6 @@ class ReturnDomainCheck final : public smtp::SessionCheck {
 std::unique_ptr<smtp::SessionCheck> ReturnDomains::Open(
     const smtp::ClientFacts& /*client*/, bool trusted,
     const boost::asio::any_io_executor& /*executor*/) {
-  if (!parts_.level.Has(Feature::kFeedback)) return nullptr;
   // An untrusted client needs the check even now: the first domain may be added at any time.
   if (trusted && !HasReturnDomain(parts_.policy.Current()->settings(), "")) return nullptr;
   return std::make_unique<ReturnDomainCheck>(parts_);

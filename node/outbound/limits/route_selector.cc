@@ -45,13 +45,6 @@ bool RouteSelector::DependsOnOriginator() const {
   return DependsOnMailer(*policy_.Current(), clock_.Now());
 }
 
-queue::DestinationLimits RouteSelector::LimitsFor(const PolicySnapshot& policy,
-                                                  std::string_view destination) const {
-  queue::DestinationLimits limits = next_hops_.LimitsFor(policy, destination);
-  if (on_trial_(destination)) limits.concurrency_max = 1;
-  return limits;
-}
-
 std::shared_ptr<const queue::ReceiverRoute> RouteSelector::ReceiverFor(
     const PolicySnapshot& policy, const RouteSettings& route, std::string_view destination) const {
   std::optional<queue::Receiver> receiver = next_hops_.ReceiverOf(policy, route, destination);
@@ -63,7 +56,7 @@ std::shared_ptr<const queue::ReceiverRoute> RouteSelector::ReceiverFor(
 
 queue::Route RouteSelector::Of(std::string_view destination) const {
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
-  queue::Route lane_route{LimitsFor(*policy, destination), std::nullopt, ""};
+  queue::Route lane_route{next_hops_.LimitsFor(*policy, destination), std::nullopt, ""};
   if (!DependsOnMailer(*policy, clock_.Now())) {
     lane_route.limits.paused = PausedTimesOf(*policy, next_hops_, destination, {});
     lane_route.next_hop = next_hops_.For(*policy, destination);
@@ -94,7 +87,7 @@ queue::Route RouteSelector::Of(std::string_view destination,
                                const queue::Originator& originator) const {
   const std::shared_ptr<const PolicySnapshot> policy = policy_.Current();
   const RouteSettings& route = policy->RouteFor(destination, originator.sender);
-  queue::Route lane_route{LimitsFor(*policy, destination),
+  queue::Route lane_route{next_hops_.LimitsFor(*policy, destination),
                           next_hops_.For(*policy, route, destination),
                           BackoffKey(route, destination)};
   lane_route.limits.paused = PausedTimesOf(*policy, next_hops_, destination, originator);

@@ -28,10 +28,8 @@ namespace holdfast::node {
 
 class RouteSelector final : public queue::RouteLookup {
  public:
-  // `on_trial`: whether a blocking destination is being probed, with one attempt at a time.
-  RouteSelector(const PolicyHolder& policy, const NextHops& next_hops, const Clock& clock,
-                std::function<bool(std::string_view destination)> on_trial)
-      : policy_(policy), next_hops_(next_hops), clock_(clock), on_trial_(std::move(on_trial)) {}
+  RouteSelector(const PolicyHolder& policy, const NextHops& next_hops, const Clock& clock)
+      : policy_(policy), next_hops_(next_hops), clock_(clock) {}
 
   bool DependsOnOriginator() const override;
   queue::Route Of(std::string_view destination) const override;
@@ -46,13 +44,10 @@ class RouteSelector final : public queue::RouteLookup {
   std::shared_ptr<const queue::ReceiverRoute> ReceiverFor(const PolicySnapshot& policy,
                                                           const RouteSettings& route,
                                                           std::string_view destination) const;
-  queue::DestinationLimits LimitsFor(const PolicySnapshot& policy,
-                                     std::string_view destination) const;
 
   const PolicyHolder& policy_;
   const NextHops& next_hops_;
   const Clock& clock_;
-  const std::function<bool(std::string_view destination)> on_trial_;
 };
 
 // Whether mail for one destination may be routed or paused differently by sender or user.

@@ -45,8 +45,7 @@ class RouteSelectorTest : public ::testing::Test {
   PolicyHolder policy_;
   NextHops next_hops_;
   ManualClock clock_{absl::FromUnixSeconds(1'700'000'000)};
-  const RouteSelector route_lookup_{policy_, next_hops_, clock_,
-                                    [](std::string_view) { return false; }};
+  const RouteSelector route_lookup_{policy_, next_hops_, clock_};
 };
 
 TEST_F(RouteSelectorTest, WithoutRoutesForSendersThereIsOneRoute) {

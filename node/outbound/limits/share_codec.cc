@@ -39,10 +39,8 @@ void PutAsk(const ShareAsk& ask, peer_call::ShareAsk* to) {
   to->set_connections_open(ask.open);
   to->set_bulk_connections_wanted(static_cast<uint32_t>(ask.bulk.connections));
   to->set_bulk_millimessages_wanted(static_cast<uint64_t>(std::floor(ask.bulk.messages * kMilli)));
-  if (ask.waits) {
-    to->set_waits_ms(static_cast<uint32_t>(
-        std::clamp<int64_t>(absl::ToInt64Milliseconds(*ask.waits), 1, kWaitsMsMax)));
-  }
+  to->set_waits_ms(static_cast<uint32_t>(
+      std::clamp<int64_t>(absl::ToInt64Milliseconds(ask.waits), 1, kWaitsMsMax)));
   to->set_takes_tickets(ask.takes_tickets);
   if (!ask.tickets) return;
   peer_call::Tickets& tickets = *to->mutable_tickets();
@@ -57,8 +55,6 @@ ShareAsk AskOf(const peer_call::ShareAsk& ask) {
     return queue::Allowance{static_cast<double>(connections),
                             static_cast<double>(millimessages) / kMilli};
   };
-  std::optional<absl::Duration> waits;
-  if (ask.waits_ms() > 0) waits = absl::Milliseconds(ask.waits_ms());
   std::optional<queue::TicketRequest> tickets;
   if (const peer_call::Tickets& said = ask.tickets(); ask.has_tickets()) {
     tickets = {said.wanted(), said.bulk(), TimesOf(said.used_ms()), TimesOf(said.valid_ms())};
@@ -69,7 +65,7 @@ ShareAsk AskOf(const peer_call::ShareAsk& ask) {
           amount(ask.connections_enforced(), ask.millimessages_enforced()),
           amount(ask.connections_wanted(), ask.millimessages_wanted()),
           ask.connections_open(),
-          waits,
+          absl::Milliseconds(ask.waits_ms()),
           amount(ask.bulk_connections_wanted(), ask.bulk_millimessages_wanted()),
           ask.takes_tickets(),
           tickets};

@@ -261,13 +261,11 @@ std::optional<ShareGrant> ShareCoordinator::OnAsk(NodeId node, const ShareAsk& a
   const bool heard = ask.term == term_ && ask.grant == mine.grant && mine.grant != 0;
   if (heard) {
     mine.pending = Most(mine.share, ask.enforced);
-    mine.heard_at = now;
   } else {
     mine.pending = IsInForce(mine, now) ? Most(mine.pending, ask.enforced) : ask.enforced;
   }
   // Without an answer for long, it goes to its floor between two questions.
-  const bool in_vain = ask.waits ? *ask.waits >= options_.notice
-                                 : mine.grant != 0 && now >= mine.heard_at + options_.notice;
+  const bool in_vain = ask.waits >= options_.notice;
   if (in_vain) mine.pending = Most(mine.pending, FloorOf(limits, voters_.size()));
   mine.open = ask.open;
   mine.keeps_to_term = ask.term == term_ && ask.grant != 0;

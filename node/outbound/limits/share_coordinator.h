@@ -84,8 +84,7 @@ class ShareCoordinator {
     uint32_t open = 0;
     bool takes_tickets = false;  // Instead of its share of the rate.
     bool keeps_to_term = false;  // To a grant of this term, when it asked last.
-    absl::Duration asked = -absl::InfiniteDuration();     // Last.
-    absl::Duration heard_at = -absl::InfiniteDuration();  // It knew its newest grant, last.
+    absl::Duration asked = -absl::InfiniteDuration();  // Last.
     // Of what is shared in turns.
     bool has_turn = false;
     absl::Duration turn_since = -absl::InfiniteDuration();

@@ -51,7 +51,7 @@ class ShareHarness {
   ShareCoordinator coordinator;
   absl::Duration now = absl::Seconds(1000);
   bool lost = false;  // Answers don't arrive.
-  std::optional<absl::Duration> waits;
+  absl::Duration waits;
   std::map<NodeId, double> bulk;  // The part of what a node wants that is for bulk mail.
 
  private:
@@ -211,8 +211,10 @@ TEST(ShareCoordinatorTest, WhoHearsNoAnswersMayGoToItsFloor) {
   harness.lost = true;
   EXPECT_EQ(harness.Ask(kA, 2), 2);
   harness.now += harness.options.notice;
+  harness.waits = harness.options.notice;
   EXPECT_EQ(harness.Ask(kA, 2), 2);
   harness.lost = false;
+  harness.waits = {};
   EXPECT_EQ(harness.Ask(kB, 20), 13);
   EXPECT_EQ(harness.Ask(kA, 2), 2);
   EXPECT_EQ(harness.Ask(kA, 2), 2);

@@ -11,7 +11,7 @@
 //   share   what it was granted; never less than `free`.
 //
 // A rate of up to kTicketRateMax is kept by tickets (ticket_issuer.h). Its shares apply only to a
-// node that gets none, because its coordinator is unreachable or of an older build.
+// node that gets none, because its coordinator is unreachable.
 //
 // Threads: values and pure functions.
 #pragma once
@@ -65,8 +65,8 @@ struct ShareAsk {
   queue::Allowance wanted;
   // Connections that may be open now; more than is enforced when that has just become less.
   uint32_t open = 0;
-  // For how long it has been asking without an answer. 0.1.0 does not say it.
-  std::optional<absl::Duration> waits = {};
+  // For how long it has been asking without an answer.
+  absl::Duration waits = {};
   queue::Allowance bulk = {};  // The part of `wanted` that only bulk mail wants.
   bool takes_tickets = false;
   std::optional<queue::TicketRequest> tickets = std::nullopt;

@@ -109,7 +109,6 @@ struct AttemptFacts {
   SourceFacts source;
   // As queue::ThrottleVerdict::wait. By default, what the first such reply gets.
   std::optional<absl::Duration> throttle_wait;
-  bool has_untested_pause = false;  // From DestinationAutoPause.
   std::optional<ExpiryDelay> expiry_delay;
   // From UnprovenMail: two sources have refused the mail, which ends its wait for evidence.
   bool is_confirmed = false;

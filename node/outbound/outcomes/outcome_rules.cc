@@ -5,7 +5,6 @@
 #include "base/text.h"
 #include "node/outbound/delivery/connect_probe.h"
 #include "node/outbound/delivery/failure_classes.h"
-#include "node/outbound/outcomes/destination_auto_pause.h"
 
 namespace holdfast::node {
 namespace {
@@ -198,14 +197,6 @@ constexpr NamedRule kOutcomeRules[] = {
     {OutcomeRule::kPrimaryUnknown, "primary_unknown",
      "a primary refuses a recipient, and this node may not know of its latest outage",
      "deferred until the node has caught up", DoubtsPrimary<PrimaryDoubt::Kind::kStateUnknown>},
-    {OutcomeRule::kUntestedPause, "untested_pause",
-     "below feature level 4, a destination refuses most mail of the relay or of a sender domain",
-     "deferred until the pause ends",
-     [](const Ruling& on) {
-       if (!on.facts.has_untested_pause || !RefusesRelayOrSender(on.failure)) return false;
-       on.result.wait = absl::Minutes(1);  // Not a retry interval as well.
-       return true;
-     }},
     {OutcomeRule::kAvoidedHost, "avoided_host",
      "a host that accepts nobody refuses a recipient, and no other host accepts it",
      "retried until it expires",

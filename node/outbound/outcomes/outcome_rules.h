@@ -36,7 +36,6 @@ enum class OutcomeRule : uint8_t {
   kKnownRecipient,
   kPrimaryReturning,
   kPrimaryUnknown,
-  kUntestedPause,
   kAvoidedHost,
   kOtherHost,
   kKnownDomain,

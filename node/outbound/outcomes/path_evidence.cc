@@ -147,7 +147,6 @@ bool PathView::IsPaused() const {
 
 PathView PathEvidence::HopOf(const PolicySnapshot& policy, const std::string& destination,
                              const std::string& sender) const {
-  if (!parts_.level.Has(Feature::kPathEvidence)) return {};
   const RouteSettings& route = policy.RouteFor(destination, sender);
   const bool is_store = route.lmtp || policy.Hosted(destination) != nullptr;
   const bool may_pause = policy.settings().pause_when_refused && !is_store;

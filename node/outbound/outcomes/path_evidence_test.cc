@@ -8,7 +8,6 @@ constexpr char kSpamReply[] = "Rejected as spam";
 class PathEvidenceTest : public WideRefusalsTest {
  protected:
   PathEvidenceTest() {
-    level_.Agree(5);
     phase_ = smtp::Phase::kFinalDot;
     SetPolicy(R"(routes { destination: "*" next_hop: "[mx.test]" })");
   }

@@ -1,7 +1,7 @@
 // node/outbound/outcomes/pause_evidence.h
 // The evidence of a pause (PauseTest::refused) is the mailboxes, domains and senders whose mail was
 // refused, before it began or in its trials. Other mail is *outside* the evidence, and may well be
-// accepted. Only from Feature::kPauseEvidence on.
+// accepted.
 // Threads: pure functions.
 // Limits:  the newest 150 coordinates are kept, as checksums.
 #pragma once

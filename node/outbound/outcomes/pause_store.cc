@@ -171,10 +171,7 @@ void PauseStore::AddCollector(const NodeEnv& env) {
     const std::shared_ptr<const Pauses> pauses = env.policy.Current()->pauses();
     if (pauses == nullptr || !env.health.MayExpire()) return;
     const std::vector<RecordEdit> edits = PausesToDelete(*pauses, env.clock.Now());
-    // Builds below that level would audit kUpkeepVerb, and their rows would differ.
-    const std::string_view verb =
-        env.level.Has(Feature::kTestedPauses) ? kUpkeepVerb : "pause cleanup";
-    if (!edits.empty()) ProposePauseEdits(env, edits, verb, "", pass.UntilAnswered());
+    if (!edits.empty()) ProposePauseEdits(env, edits, kUpkeepVerb, "", pass.UntilAnswered());
   };
   env.duties.Add({.name = "ended_pauses",
                   .context = env.background,

@@ -138,8 +138,8 @@ bool PauseTrials::Postpone(const Pause& pause, uint32_t differences, AttemptTask
 void PauseTrials::Compete(const Pause& pause, Waiter waiter) {
   const PauseTest& test = *pause.test;
   const uint32_t differences =
-      HasEvidence(pause) ? DifferencesFromEvidence(*waiter.task, test) : kDifferencesMax;
-  if (HasEvidence(pause) && Postpone(pause, differences, *waiter.task)) return waiter.go();
+      pause.mail.stops_mail() ? DifferencesFromEvidence(*waiter.task, test) : kDifferencesMax;
+  if (pause.mail.stops_mail() && Postpone(pause, differences, *waiter.task)) return waiter.go();
   Contest& contest = contests_[pause.mail.RecordName()];
   if (contest.waiters.empty()) contest = {pause.mail, {}, env_.clock.SinceBoot()};
   waiter.task->slot.behind = true;
@@ -165,7 +165,7 @@ bool PauseTrials::Advance(const Pause* pause, Contest& contest) {
   claimed.test->next_trial =
       now + std::min(pause->test->interval + absl::AbsDuration(now - pause->from), kIntervalMax);
   claimed.test->last_trial = best.task->recipients.front().recipient.mailbox;
-  if (HasEvidence(*pause)) {
+  if (pause->mail.stops_mail()) {
     PauseTest& test = *claimed.test;
     if (test.quick_trials > 0) --test.quick_trials;
     const bool is_soon = test.quick_trials > 0 || (DifferencesFromEvidence(*best.task, test) == 0 &&
@@ -224,7 +224,7 @@ void PauseTrials::OnDone(const AttemptTask& task, const AttemptReport& report) {
   const bool is_accepted = ShowsAcceptance(task, report);
   if (tested != nullptr && !is_accepted) {
     Pause next = *tested;
-    const bool is_refused = !delivered && !report.not_sent && HasEvidence(next);
+    const bool is_refused = !delivered && !report.not_sent && next.mail.stops_mail();
     // Only once for each mailbox, which is then within the evidence.
     const bool is_wasted =
         is_refused && DifferencesFromEvidence(task, *next.test) > 0 && HasOtherCause(report, next);
@@ -287,7 +287,7 @@ void PauseTrials::Hasten(const std::string& destination) {
 void PauseTrials::Pass(const Pause& pause, const AttemptTask& task) {
   Pause& passed = passed_[pause.mail.RecordName()] = pause;
   passed.test->passed = true;
-  if (HasEvidence(pause)) NarrowEvidence(task, &*passed.test);
+  if (pause.mail.stops_mail()) NarrowEvidence(task, &*passed.test);
   passed.test->passed_sender = SenderDomainOf(task.mailer.sender);
 }
 

@@ -77,9 +77,6 @@ class PauseTrials {
     std::deque<Waiter> waiters;
   };
 
-  bool HasEvidence(const Pause& pause) const {
-    return pause.mail.stops_mail() && env_.level.Has(Feature::kPauseEvidence);
-  }
   // Returns whether the task gives way to mail that differs more from the evidence.
   bool Postpone(const Pause& pause, uint32_t differences, AttemptTask& task);
   void Compete(const Pause& pause, Waiter waiter);

@@ -49,7 +49,7 @@ struct LoggedRefusal : LoggedAttempt {
   std::string stream = {};   // As in PausedMail.
   std::string mailbox = {};  // Empty: the mailbox cannot be the cause.
   std::string reply = {};    // With its meaning, for operators.
-  // An unrecognized reply for a mailbox that may not exist. At level 4, ten domains count.
+  // An unrecognized reply for a mailbox that may not exist.
   bool is_weak = false;
   // It is within the evidence of a pause that other mail has ended (pause_evidence.h).
   bool is_narrowed = false;

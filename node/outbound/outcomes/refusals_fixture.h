@@ -26,10 +26,7 @@ class WideRefusalsTest : public ::testing::Test {
  protected:
   using Task = std::shared_ptr<AttemptTask>;
 
-  WideRefusalsTest() {
-    level_.Agree(4);
-    Commit();
-  }
+  WideRefusalsTest() { Commit(); }
 
   // Applies the proposals as the control group would.
   void Commit() {
@@ -137,7 +134,6 @@ class WideRefusalsTest : public ::testing::Test {
   ManualContext apply_;
   PolicyHolder policy_;
   PolicySettings settings_ = ReadPolicy("").settings;
-  FeatureLevel level_{kBuildLevels, [](const absl::Status&) {}};
   ManualClock clock_{absl::FromUnixSeconds(1'700'000'000)};
   std::map<std::string, RecordRow> rows_;
   std::string remote_ = "mx.test [192.0.2.25]:25";
@@ -152,7 +148,7 @@ class WideRefusalsTest : public ::testing::Test {
     path_.destination = task.destination;
     return path_;
   };
-  const NodeEnv env_ = TestEnv(groups_, apply_, policy_, level_, clock_);
+  const NodeEnv env_ = TestEnv(groups_, apply_, policy_, clock_);
   RecentSuccesses successes_;
   WideRefusals refusals_{env_, path_of_, successes_};
   PathEvidence evidence_{{env_, path_of_, [](GroupId, const auto&) {},

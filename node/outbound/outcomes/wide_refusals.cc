@@ -58,16 +58,13 @@ struct WideRefusals::Case {
   absl::Time now;
   bool configured = false;
   bool hosted = false;
-  bool narrows_pauses = false;  // Feature::kPauseEvidence.
   std::vector<const Pause*> pauses = {};
 
   LoggedAttempt Attempt() const {
     return {path.hop,      task.destination, path.used, SenderDomainOf(task.mailer.sender),
             task.queue_id, report.started,   Account()};
   }
-  std::string Account() const {
-    return narrows_pauses && configured && Route().pattern == "*" ? Route().sender : "";
-  }
+  std::string Account() const { return configured && Route().pattern == "*" ? Route().sender : ""; }
   WideFacts FactsOn(ReplyCause cause) const {
     return {cause, task.source ? task.source->history : command::SourceHistory(), FirstInterval()};
   }
@@ -122,15 +119,15 @@ struct WideRefusals::Case {
   // The content of bulk mail, for a cause that has no evidence of its own.
   bool RefusesBulkMail(const smtp::RecipientOutcome& one) const {
     const smtp::ReplyMeaning& meaning = one.answer.meaning;
-    return narrows_pauses && !hosted && task.mailer.subqueue.bulk &&
-           one.outcome == OutcomeClass::kPermanent && one.answer.from_remote &&
-           one.phase > smtp::Phase::kRcpt && meaning.scope != smtp::ReplyScope::kMailbox &&
-           !meaning.rule && meaning.cause != ReplyCause::kSize &&
-           !SuggestsWiderFault(one, configured) && !(path.pooled && IsAboutAddress(one));
+    return !hosted && task.mailer.subqueue.bulk && one.outcome == OutcomeClass::kPermanent &&
+           one.answer.from_remote && one.phase > smtp::Phase::kRcpt &&
+           meaning.scope != smtp::ReplyScope::kMailbox && !meaning.rule &&
+           meaning.cause != ReplyCause::kSize && !SuggestsWiderFault(one, configured) &&
+           !(path.pooled && IsAboutAddress(one));
   }
   // PathEvidence decides what other refusals mean after the pause of a route's whole next hop.
   bool IsOnProbation(const Pause& pause) const {
-    const bool is_of_path = narrows_pauses && configured && pause.mail.stops_mail() &&
+    const bool is_of_path = configured && pause.mail.stops_mail() &&
                             (pause.mail.kind == PausedKind::kNextHop || pause.mail.place == "*");
     return pause.IsOnProbation(now) &&
            (!is_of_path ||
@@ -200,16 +197,13 @@ WideRefusals::Case WideRefusals::CaseOf(const AttemptTask& task,
   Case of{task, report, env_.policy.Current(), path_of_(task), env_.clock.Now()};
   of.configured = ReplyContextOf(*task.policy, task.destination, task.mailer.sender).configured;
   of.hosted = task.policy->Hosted(task.destination) != nullptr;
-  of.narrows_pauses = env_.level.Has(Feature::kPauseEvidence);
   of.pauses = PausesOnPath(*of.policy, of.path, task.mailer);
   return of;
 }
 
 std::optional<WideFacts> WideRefusals::Observe(const AttemptTask& task,
                                                const AttemptReport& report) {
-  if (!env_.level.Has(Feature::kTestedPauses) || !task.policy->settings().pause_when_refused) {
-    return std::nullopt;
-  }
+  if (!task.policy->settings().pause_when_refused) return std::nullopt;
   // A delivery also refutes the refusals of the attempt's other recipients.
   if (report.HasOutcome(OutcomeClass::kDelivered)) {
     OnDelivery(task, report);
@@ -361,8 +355,7 @@ LoggedRefusal WideRefusals::Describe(const Case& of, size_t position,
       !is_bulk && !of.IsWide(one) && successes_.Last({.mailbox = mailbox}) == absl::InfinitePast();
   const bool is_address = IsAboutAddress(one);
   refusal.hop_works = (is_address && one.answer.meaning.scope == smtp::ReplyScope::kDomain) ||
-                      (refusal.is_weak && (!of.configured || of.narrows_pauses)) ||
-                      !of.IsFromPreferredHost();
+                      refusal.is_weak || !of.IsFromPreferredHost();
   if (is_address || of.path.pooled || is_bulk) {
     refusal.stream = mailer.subqueue.stream.empty() ? kNoStream : mailer.subqueue.stream;
   }
@@ -445,7 +438,7 @@ bool WideRefusals::FollowEvidence(const Case& of, const LoggedRefusal& refusal) 
 
 void WideRefusals::Begin(const Case& of, const PausedMail& mail, const std::string& reason,
                          PauseTest test, const std::vector<const LoggedRefusal*>& evidence) {
-  if (mail.stops_mail() && env_.level.Has(Feature::kPauseEvidence)) {
+  if (mail.stops_mail()) {
     for (const LoggedRefusal* one : evidence)
       AddToEvidence({one->mailbox, one->destination, one->sender}, &test);
     test.quick_trials = mail.kind == PausedKind::kNextHop ? kQuickTrialsOfNextHop : 1;
@@ -469,7 +462,7 @@ void WideRefusals::OnVerdict(const AttemptTask& task, const AttemptFacts& facts,
     if (!is_setting &&
         !(facts.configured && IsConfigurationFault(answer.meaning, facts.passed_spf)))
       continue;
-    if (!verdict.moves && (is_setting || !facts.hosted) && env_.level.Has(Feature::kTestedPauses)) {
+    if (!verdict.moves && (is_setting || !facts.hosted)) {
       RecordFault(CaseOf(task, report), answer);
     }
     if ((!is_setting && verdict.recipients[i].rule != OutcomeRule::kConfigurationFault) ||

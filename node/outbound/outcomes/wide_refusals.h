@@ -7,8 +7,6 @@
 // Forwarded mail moves and waits in the same way, but anybody can choose its content, so its
 // refusals are not logged and begin no pause.
 //
-// Below feature level 4 it only logs configuration faults, and DestinationAutoPause applies.
-//
 // Threads:  owned by the apply context.
 // Lifetime: everything given outlives it. Stop the apply context before destroying it.
 #pragma once

@@ -60,10 +60,9 @@ TEST_F(WideRefusalsTest, TheReplyAtTheSecondNodeDecidesBetweenAddressAndSender) 
 TEST_F(WideRefusalsTest, TrialsGoOnWithoutBouncesAndWithoutExtendingExpiry) {
   Refuse(5);
   const absl::Time begun = clock_.Now();
-  const Task task = Mail();
-  clock_.Advance(absl::Seconds(59));
-  EXPECT_FALSE(BecomesTrial(task));
+  clock_.Advance(absl::Minutes(1));
   for (int i = 0; i < 40; ++i) {
+    const Task task = Mail();
     ASSERT_TRUE(BecomesTrial(task));
     ASSERT_EQ(Attempt(task, kListedReply), "deferred");
     ASSERT_FALSE(BecomesTrial(Mail()));
@@ -71,6 +70,7 @@ TEST_F(WideRefusalsTest, TrialsGoOnWithoutBouncesAndWithoutExtendingExpiry) {
   }
   const auto paused = PausedTimesOf(*policy_.Current(), next_hops_, "a.test", {});
   EXPECT_EQ(paused->After(begun, absl::Hours(24)), begun + absl::Hours(28));
+  const Task task = Mail();
   ASSERT_TRUE(BecomesTrial(task));
   EXPECT_EQ(Attempt(task, "User unknown"), "final");
   EXPECT_EQ(TheOnlyPause().Opens(), clock_.Now() + PauseTrials::kRepeatAfter);
@@ -97,10 +97,10 @@ TEST_F(WideRefusalsTest, TheClusterMakesOneTrialAndPrefersUntriedMail) {
 }
 
 TEST_F(WideRefusalsTest, AfterASuccessDeliveryRampsUpAndTheSameRefusalRestoresThePause) {
-  const Task early = Mail(), first = Mail();
+  const Task early = Mail("a.test", "early"), first = Mail();
   Attempt(early, kListedReply);
   Refuse(4);
-  Attempt(Mail(), "");
+  Attempt(Mail("a.test", "early"), "");
   EXPECT_EQ(InForce(), "");
   int started = 0;
   for (const Task& task : {first, early, Mail(), Mail()}) trials_.Await(task, [&] { ++started; });
@@ -112,7 +112,6 @@ TEST_F(WideRefusalsTest, AfterASuccessDeliveryRampsUpAndTheSameRefusalRestoresTh
 }
 
 TEST_F(WideRefusalsTest, MailOutsideTheEvidenceIsTriedEachMinute) {
-  level_.Agree(5);
   for (const char* local : {"a", "b", "c", "a", "b"}) Attempt(Mail("a.test", local), kListedReply);
   for (int minute = 0; minute < 20; ++minute) {
     clock_.Advance(absl::Minutes(1));
@@ -128,7 +127,6 @@ TEST_F(WideRefusalsTest, MailOutsideTheEvidenceIsTriedEachMinute) {
 }
 
 TEST_F(WideRefusalsTest, TrialsBecomeRareWhileAnMxHostDefersOurAddress) {
-  level_.Agree(5);
   code_ = 450;
   Refuse(5);
   int trials = 0;
@@ -145,7 +143,6 @@ TEST_F(WideRefusalsTest, TrialsBecomeRareWhileAnMxHostDefersOurAddress) {
 
 // The pauses of hosted domains and mass failures begin without evidence.
 TEST_F(WideRefusalsTest, ARefusedTrialDoesNotTakeTheNextOneToo) {
-  level_.Agree(5);
   PauseStore(env_).Begin({.place = "a.test"}, absl::Hours(4), "",
                          PauseTest{.cause = smtp::ReplyCause::kNoSuchRecipient});
   Commit();
@@ -159,7 +156,6 @@ TEST_F(WideRefusalsTest, ARefusedTrialDoesNotTakeTheNextOneToo) {
 }
 
 TEST_F(WideRefusalsTest, MailboxesWithinTheEvidenceTakeTurns) {
-  level_.Agree(5);
   for (const char* local : {"b", "c", "a", "b", "c"}) Attempt(Mail("a.test", local), kListedReply);
   for (const char* next : {"a", "b", "c", "a"}) {
     const auto turn = [&](const char* local) {
@@ -174,7 +170,6 @@ TEST_F(WideRefusalsTest, MailboxesWithinTheEvidenceTakeTurns) {
 }
 
 TEST_F(WideRefusalsTest, RefusalsWithinTheEvidenceDoNotWidenANarrowedPause) {
-  level_.Agree(5);
   for (const char* domain : {"a.test", "b.test", "c.test"}) Refuse(2, domain);
   ASSERT_EQ(InForce(), "[next hop mx.test]");
   Attempt(Mail("good.test"), "");
@@ -214,7 +209,6 @@ TEST_F(WideRefusalsTest, AResumedPauseNeedsNewEvidence) {
 
 TEST_F(WideRefusalsTest, ALongSeriesOfRefusedContentPausesOnlyBulkMail) {
   constexpr char kLink[] = "Message rejected: URL example.com is listed in Spamhaus DBL";
-  level_.Agree(5);
   phase_ = smtp::Phase::kFinalDot;
   Refuse(30, "a.test", kLink);
   for (int i = 1; i <= 40; ++i) {

@@ -76,7 +76,6 @@ struct ProbeOrder {
 enum class ProbeResult : uint8_t {
   kReached,
   kNotReached,
-  kUnsupported,  // The node runs a build without probes.
   kNoAnswer,
 };
 

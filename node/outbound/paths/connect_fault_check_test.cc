@@ -211,14 +211,13 @@ TEST_F(ConnectFaultCheckTest, AHostThatDefersOnlyThisNodeGetsFewProbes) {
 }
 
 TEST_F(ConnectFaultCheckTest, MailDoesNotExpireWhileNoPeerAnswers) {
-  answers_[2] = ProbeResult::kNoAnswer;
-  answers_[3] = ProbeResult::kUnsupported;
+  answers_[2] = answers_[3] = ProbeResult::kNoAnswer;
   Fail();
   RunFor(absl::Minutes(1));
   EXPECT_EQ(check_.ExpiryDelay("relay:25", now_), absl::Seconds(5));
   RunFor(absl::Hours(1));
   EXPECT_EQ(check_.ExpiryDelay("relay:25", now_), absl::Minutes(5));
-  answers_[2] = ProbeResult::kUnsupported;
+  answers_[2] = ProbeResult::kNotReached;
   RunFor(absl::Seconds(6));
   EXPECT_TRUE(MayExpire());
 }

@@ -29,8 +29,6 @@ bool ProbeTookTooLong(const std::optional<HeardBeat>& heartbeat, absl::Duration 
 }
 
 PathResult ReadPathResult(const peer_call::Probe& probe) {
-  if (!probe.has_phase())
-    return {.phase = smtp::Phase::kGreeting, .refused = probe.reached(), .is_approximate = true};
   const uint32_t phase = std::min(probe.phase(), static_cast<uint32_t>(smtp::Phase::kData));
   return {static_cast<smtp::Phase>(phase),
           probe.permanent(),
@@ -59,8 +57,7 @@ ProbeResult ProbeResultOf(const absl::StatusOr<PathResult>& answer, const Connec
                : ProbeResult::kNotReached;
   }
   if (absl::IsDeadlineExceeded(answer.status()) && took_too_long) return ProbeResult::kNotReached;
-  return absl::IsUnimplemented(answer.status()) ? ProbeResult::kUnsupported
-                                                : ProbeResult::kNoAnswer;
+  return ProbeResult::kNoAnswer;
 }
 
 }  // namespace

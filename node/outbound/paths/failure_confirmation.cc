@@ -84,7 +84,6 @@ FailureConfirmation::Round* FailureConfirmation::Begin(const AttemptTask& task,
     const std::optional<HeardBeat> heartbeat = env_.peers.beats().Of(node);
     return !heartbeat || now - heartbeat->heard > Peers::kSilentAfter;
   });
-  next.only_old_builds = !nodes.empty();
   if (connect) nodes.push_back(env_.self);
   Round& round = rounds_[key] = std::move(next);
   round.missing = nodes.size();
@@ -107,11 +106,9 @@ void FailureConfirmation::OnAnswer(Round& round, NodeId node,
                                    const absl::StatusOr<PathResult>& answer) {
   if (node == env_.self) {
     if (answer.ok()) round.own = *answer;
-  } else if (answer.ok() ? !answer->is_approximate : !absl::IsUnimplemented(answer.status())) {
-    round.only_old_builds = false;
+  } else if (!absl::IsUnavailable(answer.status())) {
     // A node that is slow or busy could be asked, and counts as one with another failure.
-    if (!absl::IsUnavailable(answer.status()))
-      round.others.push_back(answer.value_or(PathResult{smtp::Phase::kRoute}));
+    round.others.push_back(answer.value_or(PathResult{smtp::Phase::kRoute}));
   }
   if (--round.missing > 0) return;
   --running_;
@@ -146,7 +143,7 @@ std::optional<Unconfirmed> FailureConfirmation::OfOtherNodes(const AttemptTask& 
   if (may_be_about_mail && round.own && Overcomes(*round.own, failure)) return std::nullopt;
   const bool is_shared = round.Any(SharesFailure, failure);
   if (!round.Any(RefutesFailure, failure)) {
-    if (is_shared || round.only_old_builds) return std::nullopt;
+    if (is_shared) return std::nullopt;
   } else if (!is_shared || is_known_domain) {
     return Unconfirmed{wait, /*is_refuted=*/true};
   }

@@ -50,7 +50,6 @@ class FailureConfirmation {
     absl::Duration first_asked, unrefuted_since, unanswered_since;
     absl::Duration answered;
     size_t missing = 0;
-    bool only_old_builds = false;
     std::optional<PathResult> own = std::nullopt;
     std::vector<PathResult> others = {};
     std::vector<std::function<void()>> waiters = {};

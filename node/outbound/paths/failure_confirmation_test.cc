@@ -12,7 +12,7 @@ namespace {
 // Node 1 has found that a domain does not exist.
 class FailureConfirmationTest : public testing::Test {
  protected:
-  enum Peer { kAgrees, kFindsHost, kHasNoDns, kTimesOut, kIsDown, kIsOld };
+  enum Peer { kAgrees, kFindsHost, kHasNoDns, kTimesOut, kIsDown };
 
   // What follows for two concurrent attempts, if the other nodes answer in this way.
   std::string Ask(std::initializer_list<Peer> answers) {
@@ -29,7 +29,7 @@ class FailureConfirmationTest : public testing::Test {
       EXPECT_EQ(ended, 0);
       absl::StatusOr<peer_call::Answer> answer = peer_call::Answer();
       answer->mutable_probe()->set_permanent(peer == kAgrees);
-      if (peer != kIsOld) answer->mutable_probe()->set_phase(peer == kFindsHost ? 1 : 0);
+      answer->mutable_probe()->set_phase(peer == kFindsHost ? 1 : 0);
       if (peer == kTimesOut) answer = absl::DeadlineExceededError("");
       if (peer == kIsDown) answer = absl::UnavailableError("");
       peers_.Answer(answer);
@@ -62,7 +62,7 @@ TEST_F(FailureConfirmationTest, OneConfirmationServesAllMailOfTheDestination) {
 
 TEST_F(FailureConfirmationTest, ANodeThatFindsAHostOutweighsOneThatAgreesOnlyForAKnownDomain) {
   for (int i = 0; i < 20; ++i) ASSERT_EQ(Ask({kIsDown, kFindsHost}), "refuted");
-  EXPECT_EQ(Ask({kIsDown, kIsOld}), "open");
+  EXPECT_EQ(Ask({kIsDown, kIsDown}), "open");
   EXPECT_EQ(MinutesUntilItStands({kAgrees, kFindsHost}), 50);
   is_known_domain_ = true;
   EXPECT_EQ(Ask({}), "refuted");
@@ -72,8 +72,6 @@ TEST_F(FailureConfirmationTest, MailDoesNotWaitForAConfirmationForever) {
   EXPECT_EQ(MinutesUntilItStands({kIsDown, kIsDown}), 1);
   clock_.Advance(absl::Hours(1));
   EXPECT_EQ(MinutesUntilItStands({kHasNoDns, kTimesOut}), 60);
-  clock_.Advance(absl::Hours(1));
-  EXPECT_EQ(Ask({kIsOld, kIsOld}), "stands");
 }
 
 // In these two tests, a new value without a case does not compile.

@@ -158,7 +158,6 @@ void ReceiverPermits::Tick() {
     }
   }
   limits.SetPeerUsage(own_address_, of_peers);
-  if (!parts_.level.Has(Feature::kAdaptiveLimits)) return;
 
   size_t addresses = peers.size() + 1;
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();

@@ -255,8 +255,6 @@ std::optional<SourceRequest> SourceAssignment::RequestFor(const Mail& mail,
   request.backoff =
       std::min(request.backoff, LimitsOf(*mail.policy, mail.destination).backoff.first);
   request.backoff_grows = NeedsRareProbes(*mail.policy, mail.destination, mail.sender);
-  request.pause_when_blocked =
-      policy.pause_when_refused && !parts_.level.Has(Feature::kTestedPauses);
   return request;
 }
 
@@ -287,8 +285,7 @@ SourceSelector::Choice SourceAssignment::Choose(const Mail& mail, const SourceRe
   const std::optional<queue::Receiver> receiver = parts_.next_hops.ReceiverOf(
       *mail.policy, mail.policy->RouteFor(mail.destination, mail.sender), mail.destination);
   if (!receiver) return parts_.pools.selector().Choose(pools, request, history, connected);
-  const SourceSelector::Adaptive adaptive{parts_.permits.receivers(), *receiver,
-                                          parts_.level.Has(Feature::kAdaptiveLimits), mail.scope};
+  const SourceSelector::Adaptive adaptive{parts_.permits.receivers(), *receiver, mail.scope};
   SourceSelector::Choice choice =
       parts_.pools.selector().Choose(pools, request, history, connected, &adaptive);
   // In a short wait, the mail keeps its turn at the receiver.

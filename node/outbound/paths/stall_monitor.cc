@@ -227,8 +227,8 @@ std::vector<Source> StallMonitor::SourcesToCompare(const View& view,
 bool StallMonitor::Suspect(const View& view, const AttemptStage& stage, const std::string& why,
                            bool awaits_connect_check) {
   const AttemptTask& task = view.task;
-  if (!parts_.level.Has(Feature::kTestedPauses) || !task.policy->settings().pause_when_refused ||
-      view.path.hop.empty() || IsOnThisMachine(stage, view.path.used)) {
+  if (!task.policy->settings().pause_when_refused || view.path.hop.empty() ||
+      IsOnThisMachine(stage, view.path.used)) {
     return false;
   }
   if (stage.started <= view.last_end) return true;

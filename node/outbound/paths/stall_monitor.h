@@ -7,7 +7,7 @@
 // on, but return their permits. Mail that was deferred there without a reply is retried at once.
 //
 // Attempts that get no connection go to the ConnectFaultMonitor first, because it also finds a dead
-// resolver and works at every feature level. All the rest needs Feature::kTestedPauses.
+// resolver.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything in Parts outlives it. Stop the apply context and the io threads before

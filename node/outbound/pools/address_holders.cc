@@ -128,8 +128,7 @@ std::shared_ptr<const AddressClaims> AddressHolders::Current() {
     if (!heard || now - heard->heard >= kClaimLifetime) continue;
     const peer_call::Beat& beat = heard->beat;
     AddressHolder holder{peer, beat.hostname(), beat.draining()};
-    // Older builds tunnel only from their first address.
-    if (beat.outgoing_addresses_size() > 1 && beat.feature_level_max() >= 4) {
+    if (beat.outgoing_addresses_size() > 1) {
       holder.ipv6 = smtp::IpAddress::Parse(beat.outgoing_addresses(1));
     }
     for (const std::string& text : beat.pool_addresses()) AddClaim(text, holder, &claims->pooled);

@@ -30,7 +30,6 @@ struct SourceRequest {
   std::optional<RateLimit> rate;  // Of each address at this receiver.
   // The pause of an address that the receiver keeps deferring, or that cannot reach it.
   absl::Duration backoff = absl::Minutes(1);
-  bool pause_when_blocked = true;
   std::vector<std::string> paused = {};     // Addresses that must not be used.
   std::vector<std::string> preferred = {};  // Those that come before all others.
   std::vector<std::string> usable = {};     // With SMTP AUTH: the pool's addresses that nodes hold.

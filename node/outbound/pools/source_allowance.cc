@@ -21,7 +21,6 @@ constexpr uint32_t kFullPermille = 1000;
 constexpr uint32_t kRecoveryPermille = 100;
 constexpr uint32_t kThrottledPermilleMin = 10;
 constexpr absl::Duration kRateRecordInterval = absl::Seconds(5);
-constexpr uint32_t kBlocksToPause = 5;
 constexpr uint32_t kFailuresToPause = 3;
 constexpr absl::Duration kRepeatedPauseMax = absl::Minutes(15);
 
@@ -178,15 +177,8 @@ bool SourceAllowance::OnVerdict(SourceVerdict verdict, const std::string& reply,
   absl::Duration pause;
   switch (verdict) {
     case SourceVerdict::kAccepted:
-      blocks_ = 0;
-      [[fallthrough]];
     case SourceVerdict::kNeutral:
       failures_ = 0;
-      break;
-    case SourceVerdict::kBlocked:
-      if (++blocks_ >= kBlocksToPause && limits.request.pause_when_blocked) {
-        pause = limits.shaping.block_pause;
-      }
       break;
     case SourceVerdict::kDeferred:
     case SourceVerdict::kUnreached:
@@ -196,6 +188,7 @@ bool SourceAllowance::OnVerdict(SourceVerdict verdict, const std::string& reply,
         pause = std::max(pause, RepeatedPause(restriction(), now));
       }
       break;
+    case SourceVerdict::kBlocked:  // WideRefusals pauses the address.
     case SourceVerdict::kThrottled:
     case SourceVerdict::kNotForMail:
       break;

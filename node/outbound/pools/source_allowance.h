@@ -92,7 +92,6 @@ class SourceAllowance {
   double rate_tokens_ = 0;
   double warm_up_tokens_ = 0;
   // In a row, on this node.
-  uint32_t blocks_ = 0;
   uint32_t failures_ = 0;
 };
 

@@ -38,9 +38,8 @@ bool MayBorrow(const SourceSelector::Adaptive& adaptive, const std::string& name
                bool is_throttled) {
   queue::ReceiverLimits& limits = adaptive.limits;
   if (limits.IsNeededByHolder(adaptive.receiver.id, name)) return false;
-  return !is_throttled ||
-         (adaptive.knows_peers && limits.BacklogTime(adaptive.receiver.id) >= kBorrowAfter &&
-          adaptive.ThrottleAt("").rate == 0);
+  return !is_throttled || (limits.BacklogTime(adaptive.receiver.id) >= kBorrowAfter &&
+                           adaptive.ThrottleAt("").rate == 0);
 }
 
 }  // namespace

@@ -69,7 +69,6 @@ class SourceSelector {
   struct Adaptive {
     queue::ReceiverLimits& limits;
     const queue::Receiver& receiver;
-    bool knows_peers = false;  // The other nodes report what they need.
     queue::Scope mail = {};
 
     queue::ThrottleState ThrottleAt(const std::string& source) const {

@@ -155,7 +155,7 @@ TEST_F(SourceSelectorTest, OnlyALastingBacklogUsesTheAddressOfAnotherNode) {
   queue::ReceiverLimits limits(absl::Seconds(5));
   limits.SetPeerUsage(kNew, {});
   const queue::Receiver receiver{"mx", "mx"};
-  const SourceSelector::Adaptive adaptive{limits, receiver, true};
+  const SourceSelector::Adaptive adaptive{limits, receiver};
   for (const uint32_t slot : {0, 1, 2, 3, 4}) limits.Begin(receiver, "", {slot, "mx"}, {});
   for (int second = 0; second <= 2; ++second) {
     limits.Advance(absl::Seconds(second));
@@ -191,21 +191,6 @@ TEST_F(SourceSelectorTest, ThePauseOfADeferredAddressGrows) {
     attempts += !Attempt(0, SourceVerdict::kDeferred).empty();
   EXPECT_GE(attempts, 8);
   EXPECT_LE(attempts, 10);
-}
-
-TEST_F(SourceSelectorTest, RepeatedBlocksPauseTheAddressForThatReceiverOnAllNodes) {
-  addresses().pop_back();
-  for (int i = 1; i <= 5; ++i) {
-    EXPECT_EQ(Attempt(0, SourceVerdict::kBlocked), kNew);
-    EXPECT_EQ(judged_.keep_queued, i == 5);
-  }
-  EXPECT_EQ(Attempt(1), "");
-  EXPECT_NE(why_.find("paused: the reply"), std::string::npos) << why_;
-  std::swap(request_.receiver, why_);
-  EXPECT_EQ(Attempt(1), kNew);
-  request_.receiver = ".receiver.test";
-  clock_.Advance(pools_.shaping.block_pause);
-  EXPECT_EQ(Attempt(2), kNew);
 }
 
 TEST_F(SourceSelectorTest, OnlyAddressesWithOneHolderAreUsed) {

@@ -27,7 +27,6 @@ absl::Time RevokedUntil(const RecordRow* row) {
 absl::StatusOr<absl::Time> RevokeLinks(const SuppressionFrontend& frontend, const std::string& user,
                                        const ChangeNote& note, absl::Time deadline) {
   const SuppressionFrontend::Parts& parts = frontend.parts();
-  HOLDFAST_RETURN_IF_ERROR(parts.level.Needs(Feature::kLinkRevocation));
   const std::shared_ptr<const RecordSnapshot> records = parts.records.Current();
   if (!FindUser(*records, user)) {
     HOLDFAST_ASSIGN_OR_RETURN(const bool has_sent, HasOriginOf(parts.tables.reader(), user));

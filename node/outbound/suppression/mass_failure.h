@@ -45,7 +45,7 @@ inline constexpr absl::Duration kEpisodeIdleMax = absl::Hours(1);
 inline constexpr char kNoUserMark = '/';
 std::string EvidenceUser(const std::string& user, std::string_view sender);
 
-// Who answered for a recipient. Below Feature::kHostMassFailures only the domain is known.
+// Who answered for a recipient. Evidence from below feature level 5 has only the domain.
 struct Receiver {
   std::string domain = {};
   std::string next_hop = {};     // As a pause names it: the route's next hop, or the site.

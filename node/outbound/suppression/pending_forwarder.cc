@@ -57,7 +57,7 @@ class PendingForwarder : public std::enable_shared_from_this<PendingForwarder> {
   }
 
   void Write(const DutyPass& pass) {
-    SuppressionPlan plan(tables_.reader(), env_.clock.Now(), env_.level.agreed());
+    SuppressionPlan plan(tables_.reader(), env_.clock.Now());
     int planned = 0;
     for (command::PendingSuppression& one : pending_) {
       if (plan.is_full()) break;
@@ -114,7 +114,6 @@ void AddPendingForwarders(const NodeEnv& env, TableStore& tables) {
     env.duties.Add({.name = format("suppressions_of_group_{}", number),
                     .context = env.apply,
                     .interval = kForwardInterval,
-                    .feature = Feature::kTables,
                     .leader_of = GroupId(number),
                     .pass = [forwarder](const DutyPass& pass) { forwarder->Begin(pass); }});
   }

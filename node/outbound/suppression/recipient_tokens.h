@@ -39,7 +39,7 @@ struct RecipientTokens {
 bool NeedsTokens(const StreamSettings& stream);
 
 // `keys` may be null unless NeedsTokens(), and outlives the result. `sender` is the domain of the
-// envelope sender; absent below Feature::kSenderInLink. Errors: those of TokenKeys::Encode().
+// envelope sender. Errors: those of TokenKeys::Encode().
 absl::StatusOr<RecipientTokens> MakeRecipientTokens(TokenKeys* keys, const StreamSettings& stream,
                                                     const MailOrigin& origin,
                                                     const queue::QueueId& queue_id,

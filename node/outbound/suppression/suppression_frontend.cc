@@ -20,8 +20,7 @@ constexpr absl::Duration kKeyCreationInterval = absl::Seconds(5);
 SuppressionFrontend::SuppressionFrontend(const Parts& parts)
     : parts_(parts),
       keys_(parts.records, parts.secrets),
-      suppressions_(
-          {parts.tables, keys_, parts.level, parts.clock, parts.may_stamp, parts.may_grow}) {
+      suppressions_({parts.tables, keys_, parts.clock, parts.may_stamp, parts.may_grow}) {
   parts.duties.Add({.name = "first_token_key",
                     .context = parts.background,
                     .leader_of = kControlGroup,

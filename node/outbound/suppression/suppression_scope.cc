@@ -51,7 +51,6 @@ bool IsInScopeOfOptOut(const Suppression& row, const CheckedMail& mail,
   if (has_stream && (row.stream.empty() || row.stream == mail.stream)) return true;
   if (!mail.bulk && mail.mailing_from.empty() && !mail.has_unsubscribe_link) return false;
   if (row.stream.empty() || row.stream == kAllBulkStreams) return true;
-  if (!rules.wide_opt_outs) return false;
   const PolicySettings& policy = rules.policy.settings();
   const StreamSettings* const only = row.only_stream ? FindStream(policy, row.stream) : nullptr;
   return only == nullptr ||

@@ -54,7 +54,6 @@ std::optional<CheckedMail> CheckedMailOf(const command::Envelope& envelope);
 struct SuppressionRules {
   const PolicySnapshot& policy;
   const RecordSnapshot& records;
-  bool wide_opt_outs = true;  // The cluster is at Feature::kOptOuts.
 };
 
 // Whether an active row stops `mail` to its address.

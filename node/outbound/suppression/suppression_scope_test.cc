@@ -141,7 +141,7 @@ TEST_F(SuppressionScopeTest, APersonalMailingIsASingleMessage) {
 TEST_F(SuppressionScopeTest, WhatAPersonAskedForCoversTheExtensionsOfTheAddress) {
   using enum SuppressionReason;
   FakeTables tables;
-  SuppressionPlan plan(tables.store.reader(), tables.clock.Now(), LevelOf(Feature::kOptOuts));
+  SuppressionPlan plan(tables.store.reader(), tables.clock.Now());
   for (const Suppression& row :
        {Row(kManual, "*"), Row(kManual, "*", "", "jane@ours.test"),
         Row(kUnsubscribe, "app", "news", "left@far.test"), Row(kManual, "*", "", "bo+a@far.test"),

@@ -67,7 +67,7 @@ absl::StatusOr<Suppression> DecodeSuppression(std::string_view key, const std::s
   return row;
 }
 
-std::string EncodeSuppression(const Suppression& row, uint32_t level) {
+std::string EncodeSuppression(const Suppression& row) {
   suppression_rows::SuppressionRow stored;
   if (!row.forgotten) {
     stored.set_address(row.address);
@@ -80,14 +80,12 @@ std::string EncodeSuppression(const Suppression& row, uint32_t level) {
   stored.set_forgotten(row.forgotten);
   stored.set_outside_streams(row.outside_streams);
   for (const std::string& domain : row.from_domains) stored.add_from_domains(domain);
-  if (level >= LevelOf(Feature::kOptOuts)) {
-    stored.set_only_stream(row.only_stream);
-    stored.set_bounced(row.bounced);
-    stored.set_automatic(row.automatic);
-    stored.set_mailing(row.mailing);
-    stored.set_campaign(row.campaign);
-    if (row.owned) stored.set_owned_us(absl::ToUnixMicros(*row.owned));
-  }
+  stored.set_only_stream(row.only_stream);
+  stored.set_bounced(row.bounced);
+  stored.set_automatic(row.automatic);
+  stored.set_mailing(row.mailing);
+  stored.set_campaign(row.campaign);
+  if (row.owned) stored.set_owned_us(absl::ToUnixMicros(*row.owned));
   return stored.SerializeAsString();
 }
 
@@ -265,13 +263,12 @@ absl::StatusOr<SuppressionPlan::Added> SuppressionPlan::Add(const Suppression& r
   const std::string key = RowKey(row);
   HOLDFAST_ASSIGN_OR_RETURN(Slot* const slot, Load(suppressions_, key));
   if (!slot->planned) {
-    slot->planned = EncodeSuppression(row, level_);
+    slot->planned = EncodeSuppression(row);
     return Added::kNew;
   }
   HOLDFAST_ASSIGN_OR_RETURN(const Suppression old, DecodeSuppression(key, *slot->planned));
   if (old.removed && *old.removed >= row.since && !overrides_removal) return Added::kRemovedLater;
-  const bool replaces = old.removed || row.until > old.until ||
-                        (level_ >= LevelOf(Feature::kOptOuts) && WouldHideOptOut(old, row));
+  const bool replaces = old.removed || row.until > old.until || WouldHideOptOut(old, row);
   Suppression merged = replaces ? row : old;
   merged.address = old.address.empty() ? row.address : old.address;
   merged.forgotten = old.forgotten || row.forgotten;
@@ -281,7 +278,7 @@ absl::StatusOr<SuppressionPlan::Added> SuppressionPlan::Add(const Suppression& r
     merged.outside_streams = old.outside_streams || row.outside_streams;
     merged.from_domains = FromDomainsOfBoth(old, row);
   }
-  slot->planned = EncodeSuppression(merged, level_);
+  slot->planned = EncodeSuppression(merged);
   const bool is_wider = merged.outside_streams && !old.outside_streams;
   return is_wider || (replaces && !old.IsActive(now_)) ? Added::kNew : Added::kExisted;
 }
@@ -308,7 +305,7 @@ absl::Status SuppressionPlan::AddPending(const command::PendingSuppression& pend
     case command::PendingSuppression::DOUBTFUL_RECIPIENT:
       row.reason = SuppressionReason::kUnknownRecipient;
       row.stream.clear();
-      if (level_ >= LevelOf(Feature::kOptOuts)) PutRefusal(pending, refusals_);
+      PutRefusal(pending, refusals_);
       if (pending.cause() == command::PendingSuppression::DOUBTFUL_RECIPIENT) {
         HOLDFAST_ASSIGN_OR_RETURN(const bool is_confirmed, CountDoubt(pending));
         if (!is_confirmed) return absl::OkStatus();
@@ -317,14 +314,13 @@ absl::Status SuppressionPlan::AddPending(const command::PendingSuppression& pend
     case command::PendingSuppression::REFUSED_BY_HOST:
       PutRefusal(pending, refusals_);
       return absl::OkStatus();
-    case command::PendingSuppression::COMPLAINT:
+    case command::PendingSuppression::COMPLAINT: {
       row.reason = SuppressionReason::kComplaint;
-      if (level_ >= LevelOf(Feature::kOptOuts)) {
-        const MailOrigin transactional{row.owner, row.stream, row.mailing, /*bulk=*/false};
-        HOLDFAST_ASSIGN_OR_RETURN(const auto origin, FindOrigin(tables_, transactional.Id()));
-        if (origin) row.stream = kAllBulkStreams;
-      }
+      const MailOrigin transactional{row.owner, row.stream, row.mailing, /*bulk=*/false};
+      HOLDFAST_ASSIGN_OR_RETURN(const auto origin, FindOrigin(tables_, transactional.Id()));
+      if (origin) row.stream = kAllBulkStreams;
       break;
+    }
     case command::PendingSuppression::UNSUBSCRIBE:
       row.reason = SuppressionReason::kUnsubscribe;
       break;
@@ -399,7 +395,7 @@ absl::Status SuppressionPlan::Widen(std::string_view address_hash, std::string_v
     return absl::OkStatus();
   }
   row.outside_streams = true;
-  slot->planned = EncodeSuppression(row, level_);
+  slot->planned = EncodeSuppression(row);
   return absl::OkStatus();
 }
 
@@ -412,7 +408,7 @@ absl::Status SuppressionPlan::Remove(const Suppression& row) {
   if (changed.is_opt_out() && !row.is_opt_out()) return absl::OkStatus();
   // The node that stamped the row may have a clock that is ahead.
   if (!changed.removed) changed.removed = std::max(now_, changed.since);
-  slot->planned = EncodeSuppression(changed, level_);
+  slot->planned = EncodeSuppression(changed);
   // Otherwise the next full mailbox would suppress the address again.
   HOLDFAST_ASSIGN_OR_RETURN(Slot* const counted, Load(full_mailboxes_, key));
   counted->planned.reset();
@@ -425,7 +421,7 @@ absl::Status SuppressionPlan::Forget(const Suppression& row) {
   if (!slot->planned) return absl::OkStatus();
   HOLDFAST_ASSIGN_OR_RETURN(Suppression changed, DecodeSuppression(key, *slot->planned));
   changed.forgotten = true;
-  slot->planned = EncodeSuppression(changed, level_);
+  slot->planned = EncodeSuppression(changed);
   return absl::OkStatus();
 }
 

@@ -85,8 +85,6 @@ struct Suppression {
   bool outside_streams = false;
   // Of an opt-out: the From domains of the messages that caused it. Empty: they are not all known.
   std::set<std::string> from_domains = {};
-
-  // These are stored from Feature::kOptOuts on.
   bool only_stream = false;  // An opt-out that was explicitly limited to `stream`.
   bool bounced = false;      // This opt-out also stands for a hard bounce or a manual row.
   bool automatic = false;    // Only events have asked for this row, and no person.
@@ -152,10 +150,8 @@ class SuppressionPlan {
  public:
   enum class Added { kNew, kExisted, kRemovedLater };
 
-  // `tables` outlives it. The rows are written for the cluster's feature level `level`.
-  SuppressionPlan(const TableReader& tables, absl::Time now,
-                  uint32_t level = LevelOf(Feature::kOptOuts) - 1)
-      : tables_(tables), now_(now), level_(level) {}
+  // `tables` outlives it.
+  SuppressionPlan(const TableReader& tables, absl::Time now) : tables_(tables), now_(now) {}
 
   // An active row keeps its reason and time, unless it would expire earlier than `row`, or would
   // hide an opt-out. A removal at or after `row.since` prevails, unless `overrides_removal` is set.
@@ -198,7 +194,6 @@ class SuppressionPlan {
 
   const TableReader& tables_;
   const absl::Time now_;
-  const uint32_t level_;
   TableBatch refusals_;  // See mass_failure.h.
   Rows suppressions_{kSuppressionTable};
   Rows full_mailboxes_{kFullMailboxTable};

@@ -22,7 +22,7 @@ constexpr char kPerson[] = "anna@example.com";
 
 class SuppressionTableTest : public testing::Test {
  protected:
-  SuppressionPlan Plan() { return {tables_.store.reader(), tables_.clock.Now(), level_}; }
+  SuppressionPlan Plan() { return {tables_.store.reader(), tables_.clock.Now()}; }
   absl::Status Commit(const SuppressionPlan& plan) {
     return tables_.store.WriteAndWait(plan.MakeBatch(), absl::InfiniteFuture());
   }
@@ -68,7 +68,6 @@ class SuppressionTableTest : public testing::Test {
   FakeTables tables_;
   const PolicySnapshot policy_{1, ReadPolicy("").settings};
   const RecordSnapshot records_;
-  uint32_t level_ = LevelOf(Feature::kOptOuts);
 };
 
 TEST_F(SuppressionTableTest, TheCauseDecidesTheStreams) {
@@ -78,11 +77,9 @@ TEST_F(SuppressionTableTest, TheCauseDecidesTheStreams) {
   EXPECT_TRUE(Find("shop", "resets") && !Find("other") && !Find(""));
 }
 
-TEST_F(SuppressionTableTest, AnOptOutOfLevel3StopsItsStreamAndLaterAllBulkMail) {
-  level_ = 3;
+TEST_F(SuppressionTableTest, AnOptOutStopsItsStreamAndAllBulkMail) {
   Record(Event(Pending::UNSUBSCRIBE, "a"));
   const Suppression row = Find().value();
-  EXPECT_TRUE(!row.automatic && row.mailing.empty());
   const SuppressionRules wide{policy_, records_};
   EXPECT_TRUE(Stops(row, {"shop", "news", false}, wide));
   EXPECT_TRUE(Stops(row, {"shop", "offers", true}, wide));

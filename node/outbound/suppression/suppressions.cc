@@ -127,7 +127,7 @@ absl::Status Suppressions::Change(const std::function<absl::Status(SuppressionPl
   HOLDFAST_RETURN_IF_ERROR(parts_.may_stamp());
   for (int conflicts = 0; conflicts < kConflictsMax; ++conflicts) {
     HOLDFAST_RETURN_IF_ERROR(AwaitCurrent());
-    SuppressionPlan changes(parts_.tables.reader(), parts_.clock.Now(), parts_.level.agreed());
+    SuppressionPlan changes(parts_.tables.reader(), parts_.clock.Now());
     HOLDFAST_RETURN_IF_ERROR(plan(changes));
     TableBatch batch = changes.MakeBatch();
     if (batch.empty()) return absl::OkStatus();
@@ -150,8 +150,7 @@ absl::StatusOr<Suppressions::Counts> Suppressions::AddPart(RowSpan rows, const A
       row.since = is_undated ? now : std::min(row.since, now);
       row.owned = now;
       row.outside_streams |= is_undated && row.reason == SuppressionReason::kManual;
-      if (is_undated && row.is_opt_out() && row.stream.empty() &&
-          parts_.level.Has(Feature::kOptOuts)) {
+      if (is_undated && row.is_opt_out() && row.stream.empty()) {
         row.stream = kAllBulkStreams;
       }
       row.outside_streams &= row.stream.empty();
@@ -176,8 +175,6 @@ absl::StatusOr<Suppressions::Counts> Suppressions::Add(std::span<const Suppressi
   std::vector<const Suppression*> sorted;
   for (const Suppression& row : rows) {
     HOLDFAST_RETURN_IF_ERROR(CheckSuppression(row));
-    if (row.stream == kAllBulkStreams)
-      HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kOptOuts));
     sorted.push_back(&row);
   }
   // Duplicates come into the same part, and the store reads and writes neighbouring keys.

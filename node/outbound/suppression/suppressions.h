@@ -60,7 +60,6 @@ class Suppressions {
   struct Parts {
     TableStore& tables;
     TokenKeys& keys;
-    const FeatureLevel& level;
     const Clock& clock;
     // Whether this node's clock may stamp rows, and its disk may take more of them.
     std::function<absl::Status()> may_stamp = [] { return absl::OkStatus(); };
@@ -75,8 +74,8 @@ class Suppressions {
 
   explicit Suppressions(Parts parts) : parts_(std::move(parts)) {}
 
-  // A row whose `since` is unset gets the current time, and overrides an earlier removal. From
-  // Feature::kOptOuts on, such an opt-out without a stream is stored for kAllBulkStreams. Such a
+  // A row whose `since` is unset gets the current time, and overrides an earlier removal. Such
+  // an opt-out without a stream is stored for kAllBulkStreams. Such a
   // manual row without a stream also stops mail outside streams.
   absl::StatusOr<Counts> Add(std::span<const Suppression> rows, const Audit& audit,
                              absl::Time deadline);

@@ -20,7 +20,7 @@ class Feedback;
 
 namespace holdfast::node {
 
-// `holdfast doctor` recognizes the page by it, also on nodes of earlier releases.
+// `holdfast doctor` recognizes the page by it.
 inline constexpr const char* kInvalidLinkTitle = "This link is not valid";
 
 class ApiRouter;

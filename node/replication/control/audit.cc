@@ -21,8 +21,7 @@ void AuditObject::Compare(std::string field, std::string before, std::string aft
   if (before != after) changes.push_back({std::move(field), std::move(before), std::move(after)});
 }
 
-std::string EncodeAuditObjects(const std::vector<AuditObject>& objects, uint32_t level) {
-  if (level < LevelOf(Feature::kAuditObjects)) return "";
+std::string EncodeAuditObjects(const std::vector<AuditObject>& objects) {
   constexpr size_t kFramingBytes = 4;
   admin::AuditObjects all;
   size_t bytes = 2 * kFramingBytes;

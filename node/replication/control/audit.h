@@ -30,8 +30,8 @@ struct AuditObject {
   void Compare(std::string field, std::string before, std::string after);
 };
 
-// For command::Audit. Empty below Feature::kAuditObjects. At the limit, names come before changes.
-std::string EncodeAuditObjects(const std::vector<AuditObject>& objects, uint32_t level);
+// For command::Audit. At the limit, names come before changes.
+std::string EncodeAuditObjects(const std::vector<AuditObject>& objects);
 
 // The caller's self-reported name: "local:alice" of "local:alice uid=0(root)".
 inline std::string_view SaidActor(std::string_view actor) {

@@ -20,6 +20,10 @@
 namespace holdfast::node {
 namespace {
 
+// The log of an old cluster is applied by the rules of its level.
+constexpr uint32_t kAuditNotesLevel = 2;
+constexpr uint32_t kAuditObjectsLevel = 5;
+
 // Keys. Numbers in them are eight bytes, most significant first, so that they sort.
 constexpr std::string_view kCurrentVersionKey = "policy/current";
 constexpr std::string_view kVersionPrefix = "policy/version/";
@@ -389,9 +393,8 @@ ControlResult ControlState::ApplySetPolicy(const command::SetPolicy& set, int64_
     return {ControlVerdict::kTooLarge, current};
   }
   const uint64_t version = current + 1;
-  const std::string_view actor = FeatureLevel() >= LevelOf(Feature::kAuditNotes)
-                                     ? SaidActor(set.actor())
-                                     : std::string_view(set.actor());
+  const std::string_view actor =
+      FeatureLevel() >= kAuditNotesLevel ? SaidActor(set.actor()) : std::string_view(set.actor());
   tables_.Put(NumberedKey(kVersionPrefix, version),
               VersionRow({version, std::string(actor), set.comment(), set.stamped_us(),
                           set.policy_text()}));
@@ -404,14 +407,15 @@ ControlResult ControlState::ApplySetPolicy(const command::SetPolicy& set, int64_
   audit.set_verb("policy apply");
   audit.set_reason(set.comment());
   audit.set_detail(format("version {}", version));
-  audit.set_objects(EncodeAuditObjects({{"policy", std::to_string(version)}}, FeatureLevel()));
+  if (FeatureLevel() >= kAuditObjectsLevel)
+    audit.set_objects(EncodeAuditObjects({{"policy", std::to_string(version)}}));
   audit.set_stamped_us(set.stamped_us());
   AppendAudit(audit, index);
   return {ControlVerdict::kApplied, version, /*policy_changed=*/true};
 }
 
 void ControlState::TellAudit(const command::Audit& audit, int64_t index) {
-  if (FeatureLevel() < LevelOf(Feature::kAuditNotes)) return AppendAudit(audit, index);
+  if (FeatureLevel() < kAuditNotesLevel) return AppendAudit(audit, index);
   AuditRow row = RowOf(audit, index);
   const std::string key = ToldKey(row.stamped_us, row.actor, row.verb);
   const std::optional<std::string> told = tables_.Get(key);
@@ -438,7 +442,7 @@ void ControlState::AppendAudit(const command::Audit& audit, int64_t index) {
     const std::string oldest = NumberedKey(kAuditPrefix, row.number - options_.audit_lines_max);
     if (const std::optional<std::string> gone = tables_.Get(oldest)) {
       const AuditRow one = ReadAuditRow(*gone);
-      if (FeatureLevel() >= LevelOf(Feature::kAuditNotes)) {
+      if (FeatureLevel() >= kAuditNotesLevel) {
         tables_.Delete(ToldKey(one.stamped_us, one.actor, one.verb));
       }
       tables_.Delete(oldest);
@@ -448,7 +452,7 @@ void ControlState::AppendAudit(const command::Audit& audit, int64_t index) {
 }
 
 AuditRow ControlState::RowOf(const command::Audit& audit, int64_t index) const {
-  const bool cut = FeatureLevel() >= LevelOf(Feature::kAuditNotes);
+  const bool cut = FeatureLevel() >= kAuditNotesLevel;
   const auto text = [cut](const std::string& whole) {
     return cut ? std::string(CutUtf8(whole, kAuditTextBytesMax)) : whole;
   };

@@ -5,13 +5,17 @@
 // one, until then. An operator has the control group raise it; a new cluster begins at the highest
 // level that all its first nodes speak. Queue groups follow by an entry in their own logs.
 //
-// Whoever builds something that an older build would not read asks one question before using it:
+// A node serves only from kMinimumLevel on (node/common/minimum_level.h). Below it, the node
+// replicates and applies, and proposes nothing but the raise (RoutedGroups). So only apply and the
+// readers of stored data know of lower levels.
 //
-//   a message to peers, a command of the control group     level.Has(Feature::kRecords)
-//   a command or row of a queue group, a change in apply   queue::ReadStateVersion(rows) >= 2, of
-//                                                          that group; apply reads nothing else
+// Whoever builds something that the previous release would not read asks one question first:
+//
+//   a message to peers, a command of the control group     level.Has(Feature::kName)
+//   a command or row of a queue group, a change in apply   queue::ReadStateVersion(rows), of that
+//                                                          group; apply reads nothing else
 //   a verb of an operator                                  `since_level` of its method, or
-//                                                          level.Needs(Feature::kRecords)
+//                                                          level.Needs(Feature::kName)
 //   a field of the policy                                  nothing: `since_level` in
 //                                                          proto/config.proto, and no policy that
 //                                                          is in force has it before
@@ -29,11 +33,12 @@
 
 #include "base/status.h"
 #include "base/strong_id.h"
+#include "node/common/minimum_level.h"
 #include "node/replication/control/features.h"
 
 namespace holdfast::node {
 
-// What a build speaks, from ... to.
+// The levels whose data a build opens, from ... to.
 struct LevelRange {
   uint32_t min = 1;
   uint32_t max = 1;
@@ -45,7 +50,7 @@ struct LevelRange {
 };
 
 // Of this build. The first change of what commands, rows or messages may say after a release raises
-// `max`, and the release itself `released_max`; `min` rises when an old level is dropped.
+// `max`, and the release itself `released_max`.
 inline constexpr LevelRange kBuildLevels{.min = 1, .max = 8, .released_max = 7};
 // Of a cluster that was never raised, and of one that began with a build that spoke no other.
 inline constexpr uint32_t kFirstFeatureLevel = 1;
@@ -60,6 +65,7 @@ class FeatureLevel {
   const LevelRange& build() const { return build_; }
   // As far as this node has applied the control group.
   uint32_t agreed() const { return agreed_.load(std::memory_order_acquire); }
+  bool HasMinimum() const { return agreed() >= kMinimumLevel; }
   bool Has(Feature feature) const { return agreed() >= LevelOf(feature); }
   // kFailedPrecondition, with what to do about it: the cluster is below that level.
   absl::Status Needs(Feature feature) const { return Needs(LevelOf(feature)); }

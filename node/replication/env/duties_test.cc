@@ -54,12 +54,12 @@ TEST_F(DutiesTest, ADutyWaitsForItsFeatureAndItsLeadership) {
   duties_.Add({.name = "a",
                .context = context_,
                .interval = absl::Hours(1),
-               .feature = Feature::kTables,
+               .feature = Feature::kKeptSenders,
                .leader_of = kControlGroup,
                .pass = Note('a')});
   groups_.statuses[kControlGroup].leading = true;
   EXPECT_EQ(Tick(), ".");
-  level_.Agree(LevelOf(Feature::kTables));
+  level_.Agree(LevelOf(Feature::kKeptSenders));
   groups_.statuses[kControlGroup].leading = false;
   EXPECT_EQ(Tick(), ".");
   groups_.statuses[kControlGroup].leading = true;

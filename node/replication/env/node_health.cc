@@ -9,6 +9,15 @@ constexpr char kSessionsFullText[] = "all SMTP sessions are in use (sessions.ses
 constexpr auto kRetry = absl::StatusCode::kUnavailable;
 constexpr auto kNoRoom = absl::StatusCode::kResourceExhausted;
 
+constexpr char kRaisingLevelText[] = "this node is raising the cluster's feature level";
+
+absl::Status OtherFormationRefusal(NodeId member) {
+  return MakeStatus(kRetry,
+                    "no quorum: node {} belongs to another incarnation of this cluster; see "
+                    "docs/runbooks/two-clusters.md",
+                    member.value());
+}
+
 }  // namespace
 
 void NodeHealth::Set(bool NodeFacts::*fact, bool value) {
@@ -31,6 +40,13 @@ void NodeHealth::SetStarting(std::string why) {
   MutexLock lock(mutex_);
   facts_.starting = !why.empty();
   starting_why_ = std::move(why);
+}
+
+void NodeHealth::SetBelowMinimumLevel(bool below, std::string obstacle) {
+  MutexLock lock(mutex_);
+  facts_.below_minimum_level = below;
+  facts_.has_old_member = !obstacle.empty();
+  level_obstacle_ = std::move(obstacle);
 }
 
 void NodeHealth::SetStartupRefusal(std::string why) {
@@ -208,6 +224,9 @@ absl::Status NodeHealth::RefusalFor(Restriction restriction) const {
       return {kNoRoom, "insufficient storage: the disk is full or out of inodes"};
     case kStarting:
       return {kRetry, starting_why_};
+    case kOldMember:
+    case kBelowMinimumLevel:
+      return {kRetry, level_obstacle_.empty() ? kRaisingLevelText : level_obstacle_};
     case kStoreOnly:
       return {kRetry, "this node is store-only"};
     case kDrained:
@@ -221,10 +240,7 @@ absl::Status NodeHealth::RefusalFor(Restriction restriction) const {
       return MakeStatus(kRetry, "no quorum: the history of this node differs from that of node {}",
                         facts_.diverged_from.value());
     case kOtherFormation:
-      return MakeStatus(kRetry,
-                        "no quorum: node {} belongs to another incarnation of this cluster; see "
-                        "docs/runbooks/two-clusters.md",
-                        facts_.membership.member_of_other_formation.value());
+      return OtherFormationRefusal(facts_.membership.member_of_other_formation);
     case kCannotReplicate:
       return {kRetry, cannot_replicate_};
     case kNoPolicy:

@@ -58,6 +58,8 @@ class NodeHealth {
   // The cluster has not taken a policy over yet, or this node has not heard of it: mail that came
   // now would be judged by the default one.
   void SetPolicyPending(bool pending) { Set(&NodeFacts::policy_pending, pending); }
+  // `obstacle`: what keeps the node from raising the level, if that is a member.
+  void SetBelowMinimumLevel(bool below, std::string obstacle);
   void SetDraining(bool draining) { Set(&NodeFacts::drained, draining); }
   void SetStoreOnly(bool store_only) { Set(&NodeFacts::store_only, store_only); }
   bool store_only() const { return Facts().store_only; }
@@ -170,6 +172,7 @@ class NodeHealth {
   NodeFacts facts_ ABSL_GUARDED_BY(mutex_);
   const Clock* clock_ ABSL_GUARDED_BY(mutex_) = nullptr;
   std::string starting_why_ ABSL_GUARDED_BY(mutex_);
+  std::string level_obstacle_ ABSL_GUARDED_BY(mutex_);
   std::string startup_refusal_ ABSL_GUARDED_BY(mutex_);
   std::string space_short_ ABSL_GUARDED_BY(mutex_);
   std::string overloaded_ ABSL_GUARDED_BY(mutex_);

@@ -29,6 +29,7 @@ enum class Restriction : uint8_t {
   kSuperseded,  // A member was recovered from this node's incarnation, and continues alone.
   kNoSpace,
   kStarting,
+  kOldMember,  // A member keeps the cluster below the minimum feature level.
   kStoreOnly,
   kDrained,
   kDiskReserve,
@@ -41,6 +42,7 @@ enum class Restriction : uint8_t {
   kCatchingUp,  // Not current since the start or a suspension.
   kOutdated,    // Not current for ControlKnowledge::age_max.
   kClockOff,
+  kBelowMinimumLevel,
   kNoSecrets,
   kClusterSpace,
   kOverloaded,
@@ -84,6 +86,8 @@ struct NodeFacts {
   bool stopping = false;
   bool no_space = false;  // The store cannot even be opened.
   bool starting = false;
+  bool has_old_member = false;
+  bool below_minimum_level = false;
   bool store_only = false;
   bool drained = false;
   bool disk_reserve_reached = false;

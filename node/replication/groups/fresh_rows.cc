@@ -42,10 +42,6 @@ void ReadOnce(Groups& groups, GroupId group, std::function<void(PointOrWhy)> don
 }
 
 PointOrWhy PointOf(const absl::StatusOr<peer_call::Answer>& answer) {
-  // A build that does not know the question: whatever this node has must do.
-  if (absl::IsUnimplemented(answer.status()) && Message(answer.status()) == kUnknownCall) {
-    return raft::LogIndex{};
-  }
   HOLDFAST_RETURN_IF_ERROR(answer.status());
   return raft::LogIndex{answer->read_point().index()};
 }

@@ -12,8 +12,6 @@
 // Limits:   two open questions to others for each group and wait; where this node leads without a
 //           majority, ten reads of its host. A leader that is silent for half a second
 //           is asked again, or whoever leads by then; who refuses or is missing, after 50 ms.
-// Errors:   a leader of an older build does not know the question: its groups count as fresh, as
-//           far as this node's rows go.
 #pragma once
 
 #include <absl/time/time.h>

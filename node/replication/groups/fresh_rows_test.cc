@@ -132,17 +132,6 @@ TEST_F(FreshRowsTest, WhoeverLeadsByNowIsAskedAndTheFirstAnswerCounts) {
   EXPECT_EQ(asked_, (std::vector<NodeId>{NodeId{2}, NodeId{3}}));
 }
 
-TEST_F(FreshRowsTest, AnOlderBuildCannotBeAsked) {
-  answer_ = [](const PeerAnswer& done) { done(DecodeRequest(EncodeRequest({})).status()); };
-  groups_.applies_to = 0;
-  EXPECT_TRUE(Wait(kLong).empty());
-}
-
-TEST_F(FreshRowsTest, ARefusalIsNoOlderBuild) {
-  answer_ = [](const PeerAnswer& done) { done(absl::UnimplementedError("level 2 is not 1")); };
-  ASSERT_EQ(Wait(kShort).size(), 1u);
-}
-
 TEST_F(FreshRowsTest, WhoWasJustElectedAsksItself) {
   groups_.leader = {NodeId{1}, false};
   groups_.read = [](const raft::ReadCallback& done, const raft::PointCallback&) {

@@ -2,19 +2,52 @@
 
 #include <utility>
 
+#include "node/replication/groups/group_tables.h"
+#include "proto/command.pb.h"
+#include "queue/state/rows.h"
+
 namespace holdfast::node {
+namespace {
+
+bool RaisesLevel(const raft::Proposal& proposal) {
+  command::Command command;
+  return command.ParseFromString(proposal.command) &&
+         (command.has_raise_feature_level() || command.has_raise_state_version());
+}
+
+raft::ProposeResult BelowMinimumLevel() {
+  return {MakeStatus(absl::StatusCode::kUnavailable,
+                     "the cluster has not reached feature level {} yet", kMinimumLevel)};
+}
+
+}  // namespace
 
 RoutedGroups::RoutedGroups(const Parts& parts, const ProposeRouterOptions& options)
-    : parts_(parts), router_({*this, parts.peers, parts.clock, parts.self, parts.guard}, options) {}
+    : parts_(parts),
+      router_({*this, parts.peers, parts.clock, parts.self, &parts.guard}, options) {}
+
+bool RoutedGroups::HasMinimum(GroupId group) {
+  if (group == kControlGroup) return parts_.level.HasMinimum();
+  const uint64_t bit = group.value() < 64 ? uint64_t{1} << group.value() : 0;
+  if ((raised_groups_.load(std::memory_order_relaxed) & bit) != 0) return true;
+  if (!Status(group)) return false;
+  if (queue::ReadStateVersion(GroupReader(*Rows(group))).value_or(0) < kMinimumLevel) return false;
+  raised_groups_.fetch_or(bit, std::memory_order_relaxed);
+  return true;
+}
 
 void RoutedGroups::ProposeEncoded(GroupId group, raft::Proposal proposal, absl::Duration until,
                                   raft::ProposeCallback done) {
-  if (!ended_) router_.Propose(group, std::move(proposal), std::move(done), until);
+  if (ended_) return;
+  if (!parts_.level.HasMinimum() && !RaisesLevel(proposal)) return done(BelowMinimumLevel());
+  router_.Propose(group, std::move(proposal), std::move(done), until);
 }
 
 void RoutedGroups::ProposeEncodedHere(GroupId group, raft::Proposal proposal,
                                       raft::ProposeCallback done) {
-  if (!ended_) parts_.host.Propose(group, std::move(proposal), std::move(done));
+  if (ended_) return;
+  if (!HasMinimum(group) && !RaisesLevel(proposal)) return done(BelowMinimumLevel());
+  parts_.host.Propose(group, std::move(proposal), std::move(done));
 }
 
 void RoutedGroups::Read(GroupId group, raft::ReadCallback done, raft::PointCallback confirmed) {

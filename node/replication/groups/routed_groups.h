@@ -2,6 +2,10 @@
 // RoutedGroups implements Groups for a running node. It reads the local replicas and forwards
 // proposals to their leaders (ProposeRouter).
 //
+// Below kMinimumLevel it refuses every command but the raise, with kUnavailable: what this node
+// proposes until the cluster has that level, and what it is offered as the leader of a group until
+// that group has. An older member could not read the command, and apply would follow older rules.
+//
 // Threads:  thread-safe; Tick() in the timers context.
 // Lifetime: everything in Parts outlives End(). Callbacks of calls may come after Stop().
 #pragma once
@@ -13,6 +17,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "node/replication/control/feature_level.h"
 #include "node/replication/groups/groups.h"
 #include "node/replication/groups/propose_router.h"
 #include "node/replication/peers/peers.h"
@@ -29,7 +34,8 @@ class RoutedGroups final : public Groups {
     Peers& peers;
     const Clock& clock;
     NodeId self;
-    const ProposalGuard* guard = nullptr;  // Null: everything may be proposed.
+    const ProposalGuard& guard;
+    const FeatureLevel& level;
   };
 
   RoutedGroups(const Parts& parts, const ProposeRouterOptions& options);
@@ -62,7 +68,10 @@ class RoutedGroups final : public Groups {
   size_t waiting() const { return router_.waiting(); }
 
  private:
+  bool HasMinimum(GroupId group);
+
   const Parts parts_;
+  std::atomic<uint64_t> raised_groups_{0};  // One bit for each queue group that has the minimum.
   std::atomic<bool> ended_{false};
   ProposeRouter router_;
 };

@@ -159,9 +159,7 @@ absl::Status Forming::OnSaid(NodeId peer, const peer_call::Forming& said) {
 
 void Forming::Accept(NodeId peer, const peer_call::Forming& said) {
   tokens_[peer] = said.token();
-  // An older build takes the empty incarnation.
-  if (said.formed() || !said.has_incarnation())
-    settled_ = std::max(settled_.value_or(""), said.incarnation());
+  if (said.formed()) settled_ = std::max(settled_.value_or(""), said.incarnation());
   if (!formed_ && complete()) incarnation_ = settled_.value_or(IncarnationOf(tokens_));
 }
 

@@ -57,10 +57,7 @@ TEST(FormingTest, EachFormationHasItsOwnIncarnation) {
   EXPECT_NE(IncarnationAfter(Node(3, 'd'), {{1, Node(1, 'a').Say()}, {2, two}}), first);
 }
 
-TEST(FormingTest, AnOlderBuildOrAFormedPeerDecidesTheIncarnation) {
-  peer_call::Forming older = Node(2, 'b').Say();
-  older.clear_incarnation();
-  EXPECT_EQ(IncarnationAfter(Node(1, 'a'), {{2, older}, {3, Node(3, 'c').Say()}}), "");
+TEST(FormingTest, AFormedPeerDecidesTheIncarnation) {
   for (const std::string& incarnation : {std::string(), Token('e')}) {
     const Forming first(NodeId{1}, kNodes, kGroups,
                         {Token('a'), {{NodeId{3}, Token('c')}}, true, incarnation}, true);

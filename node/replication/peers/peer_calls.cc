@@ -203,7 +203,7 @@ absl::Status CheckPeerRequest(const peer_call::Request& request) {
     case peer_call::Request::KIND_NOT_SET:
       break;
   }
-  return MakeStatus(absl::StatusCode::kUnimplemented, "{}", kUnknownCall);
+  return absl::UnimplementedError("a call of a kind that this build does not know");
 }
 
 }  // namespace

@@ -46,7 +46,6 @@ class PeerEvidence {
   void OnRefusal(NodeId peer, const peer_call::Hello& said, const peer_call::Hello& own,
                  absl::Duration now);
   // A peer that sends no hello with its errors has said so.
-  void SetRemoved() { exclusion_.removed = true; }
   Findings At(absl::Duration now) const;
 
  private:

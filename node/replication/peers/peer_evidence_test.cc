@@ -28,9 +28,8 @@ class PeerEvidenceTest : public testing::Test {
   static absl::Status Call(PeerGate& from, NodeId caller, PeerGate& to, NodeId callee) {
     absl::Status refusal = to.OnHello(caller, from.Hello(callee));
     // Without its text, which must not matter.
-    from.OnHeartbeatFailed(
-        caller, callee,
-        raft::WithCallErrorDetail(absl::UnavailableError(""), raft::CallErrorDetailOf(refusal)));
+    from.OnHeartbeatFailed(callee, raft::WithCallErrorDetail(absl::UnavailableError(""),
+                                                             raft::CallErrorDetailOf(refusal)));
     return refusal;
   }
 
@@ -43,7 +42,7 @@ class PeerEvidenceTest : public testing::Test {
 TEST_F(PeerEvidenceTest, OldNodeIsSupersededAndBothSidesSeeTheSplit) {
   RecordRecovery();
   const absl::Status refusal = Call(old_, kOld, recovered_, kRecovered);
-  EXPECT_TRUE(Message(refusal).starts_with("node 1 was removed from this cluster")) << "for 0.6.0";
+  EXPECT_TRUE(Message(refusal).starts_with("node 1 was removed from this cluster"));
   EXPECT_EQ(old_.Evidence().exclusion, Exclusion{.recovered = {kRecovered}});
   EXPECT_EQ(recovered_.Evidence().exclusion, Exclusion());
   EXPECT_EQ(recovered_.Evidence().split, std::set{kOld});
@@ -86,19 +85,9 @@ TEST_F(PeerEvidenceTest, RemovalIsReportedOnAnOpenConnection) {
   recovered_.SetRemoved({kOld});
   recovered_.OnCall(kOld, "", [this](const absl::StatusOr<std::string>& answer) {
     EXPECT_NE(raft::CallErrorDetailOf(answer.status()), "");
-    old_.OnHeartbeatFailed(kOld, kRecovered, answer.status());
+    old_.OnHeartbeatFailed(kRecovered, answer.status());
   });
   EXPECT_EQ(old_.Evidence().exclusion, Exclusion{.removed = true});
-}
-
-TEST_F(PeerEvidenceTest, EarlierReleasesReportARemovalInWords) {
-  const absl::Status error = absl::UnavailableError(
-      "not asked: FAILED_PRECONDITION: node 3 of cluster a refused: node 1 was removed from this "
-      "cluster: stop it");
-  old_.OnHeartbeatFailed(NodeId{2}, kRecovered, error);
-  EXPECT_FALSE(old_.Evidence().exclusion.removed);
-  old_.OnHeartbeatFailed(kOld, kRecovered, error);
-  EXPECT_TRUE(old_.Evidence().exclusion.removed);
 }
 
 }  // namespace

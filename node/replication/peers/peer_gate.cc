@@ -12,17 +12,13 @@ namespace {
 
 std::string Milliseconds(uint64_t microseconds) { return format("{} ms", microseconds / 1000); }
 
-// Releases up to 0.6.0 look for these words in an error, and send nothing else.
-std::string RemovalText(NodeId node) {
-  return format("node {} was removed from this cluster", node.value());
-}
-
 absl::Status RemovedRefusal(NodeId peer) {
   return MakeStatus(
       absl::StatusCode::kFailedPrecondition,
-      "{}: stop it, and keep its data directory if that may have mail that the "
+      "node {} was removed from this cluster: stop it, and keep its data directory if that may "
+      "have mail that the "
       "cluster lacks; `holdfastd salvage` exports it (docs/runbooks/lost-majority.md)",
-      RemovalText(peer));
+      peer.value());
 }
 
 absl::Status ObsoleteStoreRefusal(NodeId peer) {
@@ -186,13 +182,9 @@ std::map<NodeId, peer_call::Absence> PeerGate::Absences() {
   return absences_;
 }
 
-void PeerGate::OnHeartbeatFailed(NodeId self, NodeId peer, const absl::Status& error) {
+void PeerGate::OnHeartbeatFailed(NodeId peer, const absl::Status& error) {
   const std::string detail = raft::CallErrorDetailOf(error);
-  if (detail.empty()) {
-    MutexLock lock(mutex_);
-    if (Message(error).find(RemovalText(self)) != std::string_view::npos) evidence_.SetRemoved();
-    return;
-  }
+  if (detail.empty()) return;
   const absl::StatusOr<peer_call::Hello> said = DecodeHello(detail);
   if (!said.ok()) return;
   const peer_call::Hello own = MakeHello(peer);
@@ -343,8 +335,8 @@ void PeerGate::Tick() {
 
 void PeerGate::ReportClosed(NodeId peer) {
   raft::GroupHost* const host = host_.load(std::memory_order_acquire);
-  // Older builds, once elected, do not wait for the previous leader's lease to end.
-  if (host != nullptr) host->PeerClosed(peer, /*elect_early=*/level_.Has(Feature::kEarlyElections));
+  // Below the minimum, a member may be too old to wait for the previous leader's lease to end.
+  if (host != nullptr) host->PeerClosed(peer, /*elect_early=*/level_.HasMinimum());
 }
 
 absl::Status PeerGate::FillBodies(GroupId group, raft::Message& message) {

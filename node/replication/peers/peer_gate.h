@@ -110,8 +110,8 @@ class PeerGate final : public raft::PeerHandler {
 
   // Why peers send no heartbeats, by their own report or by this gate's refusal.
   std::map<NodeId, peer_call::Absence> Absences();
-  // A status heartbeat of node `self` has failed with `error`.
-  void OnHeartbeatFailed(NodeId self, NodeId peer, const absl::Status& error);
+  // A status heartbeat of this node has failed with `error`.
+  void OnHeartbeatFailed(NodeId peer, const absl::Status& error);
   PeerEvidence::Findings Evidence();
 
  private:

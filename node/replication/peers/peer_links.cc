@@ -64,10 +64,9 @@ std::map<NodeId, BrokenLink> FindBrokenLinks(NodeId self, const std::vector<Node
       const std::optional<absl::Duration> heard = LastHeardBy(report, peer);
       if (third == peer || !heard || now - *heard > kReportLifetime) continue;
       link.silent |= *heard - direct > kMissedHeartbeats;
-      // An older build does not report what it misses. If no node answers, this one is slow.
+      // If no node answers, this one is slow.
       one_way |= no_answer && !report.unanswered_since;
-      const bool forwards = !report.beat.fitness().heartbeats().empty() &&
-                            !ReportsUnreachable(report, self) && !ReportsUnreachable(report, peer);
+      const bool forwards = !ReportsUnreachable(report, self) && !ReportsUnreachable(report, peer);
       if (forwards && link.via == NodeId{}) link.via = third;
     }
     if (link.silent || one_way) broken[peer] = link;

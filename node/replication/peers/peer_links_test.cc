@@ -72,23 +72,12 @@ TEST_F(PeerLinksTest, BothEndsLearnOfAOneWayCutAndOfItsRepair) {
   EXPECT_FALSE(Exchange(10));
 }
 
-TEST_F(PeerLinksTest, UnansweredHeartbeatsShowAOneWayCutToAnOlderBuild) {
+TEST_F(PeerLinksTest, UnansweredHeartbeatsShowAOneWayCut) {
   Exchange(10);
   heard_[1][NodeId{2}].unanswered_since = now_ - absl::Seconds(4);
   EXPECT_EQ(LinksOf(1), (Links{{NodeId{2}, {NodeId{3}, false}}}));
   heard_[1][NodeId{3}].unanswered_since = now_ - absl::Seconds(4);
   EXPECT_EQ(LinksOf(1), Links());
-}
-
-TEST_F(PeerLinksTest, AnOlderThirdNodeShowsTheCutButDoesNotForward) {
-  now_ = absl::Seconds(10);
-  peer_call::Beat older;
-  peer_call::Member& member = *older.add_groups()->add_members();
-  member.set_node_id(2);
-  member.set_active(true);
-  heard_[1][NodeId{2}] = {peer_call::Beat(), absl::Seconds(6)};
-  heard_[1][NodeId{3}] = {older, now_};
-  EXPECT_EQ(LinksOf(1), (Links{{NodeId{2}, {NodeId{}, true}}}));
 }
 
 }  // namespace

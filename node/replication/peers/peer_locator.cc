@@ -19,7 +19,6 @@ PeerLocator::Caller& PeerLocator::See(uint64_t process, absl::Duration now) {
 
 bool PeerLocator::Admit(uint64_t process, const std::optional<std::string>& announced,
                         absl::Duration now) {
-  if (process == 0) return true;  // An older release, whose processes cannot be told apart.
   if (!callers_.contains(process) && silent_address_.empty()) next_round_ = now;
   Caller& caller = See(process, now);
   if (announced) {

@@ -402,7 +402,7 @@ bool PeerRoom::SendAbsence(peer_call::Absence absence) {
     for (const NodeId peer : others) {
       transport_->Call(peer, bytes, kBeatTimeout, [this, peer](const auto& answer) {
         MutexLock lock(mutex_);
-        if (answer.ok() || absl::IsUnimplemented(answer.status())) told_absence_.insert(peer);
+        if (answer.ok()) told_absence_.insert(peer);
       });
     }
   }
@@ -579,21 +579,6 @@ absl::Status PeerRoom::SetFormed() {
   return absl::OkStatus();
 }
 
-absl::Status PeerRoom::CheckFormationOfPeers() {
-  HOLDFAST_ASSIGN_OR_RETURN(const peer_call::Hello own, DecodeHello(gate_.Hello(NodeId{})));
-  if (own.store().first_tokens().empty() || !own.incarnation().empty()) return absl::OkStatus();
-  peer_call::Request question;
-  *question.mutable_forming() = SayForming();
-  for (const auto& [peer, answer] : AskAll(question, kFormingTimeout)) {
-    if (!answer.ok()) continue;
-    peer_call::Hello said;
-    for (const auto& one : answer->forming().tokens())
-      said.mutable_store()->add_first_tokens(one.token());
-    HOLDFAST_RETURN_IF_ERROR(CheckSameFormation(peer, said, own));
-  }
-  return absl::OkStatus();
-}
-
 void PeerRoom::Open(raft::GroupHost& host, std::function<peer_call::Beat()> make_beat) {
   make_beat_ = std::move(make_beat);
   makes_beats_ = true;
@@ -635,8 +620,7 @@ void PeerRoom::Tick() {
                        beats_.OnSent(peer, answer.ok(), sent);
                        if (answer.ok()) beats_.OnRoundTrip(peer, clock_.SinceBoot() - sent);
                        if (AddressWatch::SaysDuplicate(answer.status())) OnRefusedAsDuplicate(peer);
-                       if (!answer.ok())
-                         gate_.OnHeartbeatFailed(settings_.node_id, peer, answer.status());
+                       if (!answer.ok()) gate_.OnHeartbeatFailed(peer, answer.status());
                      });
   }
 }

@@ -84,8 +84,6 @@ class PeerRoom final : public Peers {
   // Open().
   void Withdraw();
   void Resume();
-  // CheckSameFormation() for peers of 0.5.0, whose hellos lack the tokens. Before Open().
-  absl::Status CheckFormationOfPeers();
   // Asks all known peers, and waits for their answers. Before Open().
   std::map<NodeId, absl::StatusOr<peer_call::Answer>> AskAll(const peer_call::Request& request,
                                                              absl::Duration timeout);

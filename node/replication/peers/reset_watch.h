@@ -22,11 +22,11 @@ class ResetWatch {
   // A heartbeat interval to notice the reset, the first backoff, and a handshake.
   static constexpr absl::Duration kReconnectTime = absl::Milliseconds(500);
 
-  // A stream of the peer was opened. Releases up to 0.3.0 have the process ID 0.
+  // A stream of the peer was opened.
   void OnConnected(NodeId peer, uint64_t process, absl::Duration now) {
     Link& link = links_[peer];
     const absl::Duration closed = std::exchange(link.closed, -absl::InfiniteDuration());
-    if (std::exchange(link.process, process) != process || process == 0) return;
+    if (std::exchange(link.process, process) != process) return;
     if (now - closed < 4 * kReconnectTime) link.last_reset = now;  // Otherwise it was a partition.
     link.due = absl::InfiniteDuration();
   }

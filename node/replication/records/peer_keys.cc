@@ -59,13 +59,8 @@ absl::Status AwaitPeersHaveKey(const Peers& peers, const std::string& key_id, Si
                                const Clock& clock) {
   for (int checks = 1;; ++checks) {
     std::vector<NodeId> asked = peers.peers();
-    std::erase_if(asked, [&](NodeId peer) {
-      const std::optional<HeardBeat> heard = silent == SilentPeers::kIgnore
-                                                 ? RecentHeartbeat(peers, peer, clock)
-                                                 : peers.beats().Of(peer);
-      return heard ? heard->beat.feature_level_max() < LevelOf(Feature::kKeyReports)
-                   : silent == SilentPeers::kIgnore;
-    });
+    if (silent == SilentPeers::kIgnore)
+      std::erase_if(asked, [&](NodeId peer) { return !RecentHeartbeat(peers, peer, clock); });
     absl::Status status = CheckPeersHaveKey(asked, peers.beats(), key_id);
     if (status.ok() || checks == kKeyChecksMax) return status;
     absl::SleepFor(kKeyCheckInterval);
@@ -75,8 +70,7 @@ absl::Status AwaitPeersHaveKey(const Peers& peers, const std::string& key_id, Si
 bool NoPeerHasKey(const Peers& peers, const std::string& key_id, const Clock& clock) {
   return std::ranges::all_of(peers.peers(), [&](NodeId peer) {
     const std::optional<HeardBeat> heard = RecentHeartbeat(peers, peer, clock);
-    return heard && heard->beat.feature_level_max() >= LevelOf(Feature::kKeyReports) &&
-           !ListsKey(heard->beat, key_id);
+    return heard && !ListsKey(heard->beat, key_id);
   });
 }
 

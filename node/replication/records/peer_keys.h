@@ -21,8 +21,7 @@ absl::Status CheckPeersHaveKey(const std::vector<NodeId>& peers, const BeatTable
                                const std::string& key_id);
 
 enum class SilentPeers { kIgnore, kRefuse };
-// The same, but it waits a few seconds, because the key file may just have been copied. Nodes
-// before 0.4.0 report no keys, and pass.
+// The same, but it waits a few seconds, because the key file may just have been copied.
 absl::Status AwaitPeersHaveKey(const Peers& peers, const std::string& key_id, SilentPeers silent,
                                const Clock& clock);
 

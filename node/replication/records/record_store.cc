@@ -79,7 +79,6 @@ absl::Status RecordStore::CheckNewKey(const RecordEdit& edit, std::string_view s
 
 absl::Status RecordStore::Change(const std::vector<RecordEdit>& edits, const ChangeNote& note,
                                  absl::Time deadline) {
-  HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kRecords));
   HOLDFAST_RETURN_IF_ERROR(parts_.may_stamp());
   const std::shared_ptr<const RecordSnapshot> before = Current();
   const size_t records = before->All().size();
@@ -128,7 +127,7 @@ absl::Status RecordStore::Change(const std::vector<RecordEdit>& edits, const Cha
   set.set_verb(note.verb);
   set.set_reason(note.reason);
   set.set_detail(note.detail);
-  set.set_objects(EncodeAuditObjects(objects, parts_.level.agreed()));
+  set.set_objects(EncodeAuditObjects(objects));
   set.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   if (set.ByteSizeLong() > kChangeBytesMax) {
     return absl::InvalidArgumentError("the change is too large: split it into several");

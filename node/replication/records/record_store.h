@@ -85,7 +85,6 @@ class RecordStore {
     const RecordHolder& records;
     SecretKeys& keys;
     Groups& groups;
-    const FeatureLevel& level;
     const Clock& clock;
     // Whether this node's clock is reliable enough for timestamps (NodeHealth::MayStamp).
     std::function<absl::Status()> may_stamp;

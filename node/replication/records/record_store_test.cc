@@ -13,10 +13,7 @@ namespace {
 
 class RecordStoreTest : public ::testing::Test {
  protected:
-  RecordStoreTest() {
-    std::ofstream(directory_ + "/key") << std::string(64, '7');
-    level_.Agree(2);
-  }
+  RecordStoreTest() { std::ofstream(directory_ + "/key") << std::string(64, '7'); }
   ~RecordStoreTest() override { std::filesystem::remove_all(directory_); }
 
   void RemoveKey() {
@@ -47,10 +44,9 @@ class RecordStoreTest : public ::testing::Test {
   ManualClock clock_{absl::FromUnixSeconds(1'700'000'000)};
   RecordHolder records_;
   ApplyingGroups groups_{records_};
-  FeatureLevel level_{LevelRange{1, 2}, [](const absl::Status&) {}};
   SecretKeys keys_{directory_ + "/key", clock_};
   absl::Status may_stamp_;
-  RecordStore book_{{records_, keys_, groups_, level_, clock_, [this] { return may_stamp_; }}};
+  RecordStore book_{{records_, keys_, groups_, clock_, [this] { return may_stamp_; }}};
 };
 
 TEST_F(RecordStoreTest, ASecretIsNowhereInTheLogAndCanBeRead) {
@@ -75,16 +71,10 @@ TEST_F(RecordStoreTest, AnEditOfAnOlderVersionIsRefused) {
   EXPECT_TRUE(book_.Current()->All().empty());
 }
 
-TEST_F(RecordStoreTest, NeedsTheLevelTheClockAndTheKey) {
+TEST_F(RecordStoreTest, NeedsTheClockAndTheKey) {
   may_stamp_ = absl::UnavailableError("the clock is off");
   EXPECT_EQ(Change(Edit("x")).code(), absl::StatusCode::kUnavailable);
   may_stamp_ = absl::OkStatus();
-  level_.Agree(1);
-  const absl::Status low = Change(Edit("x"));
-  EXPECT_NE(Message(low).find("needs feature level 2: holdfast cluster raise-level"),
-            std::string::npos)
-      << low;
-  level_.Agree(2);
   EXPECT_EQ(Change(Edit(std::string(kSecretBytesMax + 1, 'x'))).code(),
             absl::StatusCode::kInvalidArgument);
   RemoveKey();

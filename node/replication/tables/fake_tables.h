@@ -29,12 +29,11 @@ class FakeTables : public FakeGroups {
   explicit FakeTables(const TableStore::Options& options = {})
       : store({.groups = *this,
                .peers = peers,
-               .level = level,
                .clock = clock,
                .self = NodeId{1},
                .reads = &inline_reads},
               options) {
-    level.Agree(LevelOf(Feature::kTables));
+    level.Agree(kMinimumLevel);
     leader = {NodeId{1}, true};
     statuses[kControlGroup].leader = NodeId{1};
     statuses[kControlGroup].leading = true;

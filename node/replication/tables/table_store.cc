@@ -45,7 +45,6 @@ struct TableStore::Impl {
 
   absl::StatusOr<command::Command> CommandOf(command::ChangeTables change,
                                              const std::optional<TableAudit>& audit) const {
-    HOLDFAST_RETURN_IF_ERROR(parts.level.Needs(Feature::kTables));
     if (change.step() == command::ChangeTables::STAGE) HOLDFAST_RETURN_IF_ERROR(parts.may_grow());
     if (audit) {
       HOLDFAST_RETURN_IF_ERROR(parts.may_stamp());
@@ -54,7 +53,7 @@ struct TableStore::Impl {
       line.set_verb(audit->verb);
       line.set_reason(audit->reason);
       line.set_detail(audit->detail);
-      line.set_objects(EncodeAuditObjects(audit->objects, parts.level.agreed()));
+      line.set_objects(EncodeAuditObjects(audit->objects));
       line.set_stamped_us(absl::ToUnixMicros(parts.clock.Now()));
     }
     command::Command command;
@@ -139,8 +138,6 @@ absl::Status TableStore::WriteAndWait(TableBatch batch, absl::Time deadline) {
   const absl::Duration patience = std::min(deadline - impl_->parts.clock.Now(), absl::Seconds(30));
   return ProposeWithRetries(std::move(change), batch.audit(), patience).status;
 }
-
-const FeatureLevel& TableStore::level() const { return impl_->parts.level; }
 
 bool TableStore::leads() const { return impl_->parts.groups.LeadershipOf(kControlGroup).leading; }
 

@@ -12,9 +12,8 @@
 //
 // Threads:  thread-safe, except for the calls of the state machine at the end.
 // Lifetime: everything in Parts outlives Stop().
-// Errors:   of writes: kFailedPrecondition: the cluster is below feature level Feature::kTables.
-//           kAborted: a condition failed. kInvalidArgument: see TableBatch. kUnavailable: nothing
-//           happened, try again. kDeadlineExceeded: the outcome is unknown.
+// Errors:   of writes: kAborted: a condition failed. kInvalidArgument: see TableBatch.
+//           kUnavailable: nothing happened, try again. kDeadlineExceeded: the outcome is unknown.
 // Limits:   see Options.
 #pragma once
 
@@ -48,7 +47,6 @@ class TableStore {
   struct Parts {
     Groups& groups;
     Peers& peers;
-    const FeatureLevel& level;
     const Clock& clock;
     NodeId self;
     // Differs for each node and start. Request ids are derived from it.
@@ -103,7 +101,6 @@ class TableStore {
   // Then waits briefly until this node's rows show the change.
   absl::Status WriteAndWait(TableBatch batch, absl::Time deadline);
 
-  const FeatureLevel& level() const;
   // Whether this node leads the control group: for duties that only one node should perform.
   bool leads() const;
 

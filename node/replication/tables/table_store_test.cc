@@ -153,15 +153,13 @@ TEST_F(TablesTest, AFailedConditionChangesNothing) {
   EXPECT_EQ(fake_.rows.rows(), before);
 }
 
-TEST_F(TablesTest, RefusesWhatBreaksALimitOrTheFeatureLevel) {
+TEST_F(TablesTest, RefusesWhatBreaksALimit) {
   EXPECT_TRUE(absl::IsInvalidArgument(Put(std::string("a\0b", 3), "k", "")));
   EXPECT_TRUE(absl::IsInvalidArgument(Put("", std::string(kTableKeyBytesMax + 1, 'k'), "")));
   EXPECT_TRUE(absl::IsInvalidArgument(Put("", "k", std::string(kTableValueBytesMax + 1, 'v'))));
   TableBatch batch;
   for (size_t i = 0; i <= kTableBatchRowsMax; ++i) batch.Delete("t", "", "k");
   EXPECT_TRUE(absl::IsInvalidArgument(Write(batch)));
-  fake_.level.Agree(2);
-  EXPECT_TRUE(absl::IsFailedPrecondition(Put("", "k", "")));
   EXPECT_TRUE(fake_.rows.rows().empty());
 }
 
@@ -382,7 +380,7 @@ TEST_F(TablesTest, AClusterWithoutTablesDoesNotPoll) {
 }
 
 TEST_F(TablesTest, ReadsAreBoundedAndAllAnsweredByTheStop) {
-  TableStore store({fake_, fake_.peers, fake_.level, fake_.clock, NodeId{1}}, {.reads_max = 1});
+  TableStore store({fake_, fake_.peers, fake_.clock, NodeId{1}}, {.reads_max = 1});
   std::promise<void> running;
   std::promise<void> release;
   store.Read([&](const absl::Status&) {

@@ -54,7 +54,6 @@ ActionAnnouncer::ActionAnnouncer(const Parts& parts) : parts_(parts), actions_(p
   parts.duties.Add({.name = "action_announcements",
                     .context = parts.apply,
                     .interval = kInterval,
-                    .feature = Feature::kAnnouncements,
                     .leader_of = kControlGroup,
                     .pass = [this](const DutyPass& pass) { Announce(pass); }});
 }
@@ -96,9 +95,6 @@ void ActionAnnouncer::Announce(const DutyPass& pass) {
 
 void ActionAnnouncer::Publish(const DutyPass& pass, const record::Announcements& state,
                               uint64_t version) {
-  const std::unique_ptr<raft::StateReader> rows = parts_.groups.Rows(kAnnouncementsGroup);
-  if (queue::ReadStateVersion(GroupReader(*rows)).value_or(0) < LevelOf(Feature::kAnnouncements))
-    return;
   published_ = version;
   const auto on_answer = [this](const raft::ProposeResult& result) {
     const absl::Status& status = result.status;

@@ -1,6 +1,6 @@
 // node/runtime/actions/action_announcer.h
 // ActionAnnouncer keeps the metric of automatic actions. On the control group's leader it also
-// announces their beginnings and ends (announcements.h), from feature level 4 on. It first stores
+// announces their beginnings and ends (announcements.h). It first stores
 // what is to be announced and then proposes it, so a new leader neither loses nor repeats anything.
 // Threads:  two duties of the apply context.
 // Lifetime: everything given outlives it. Stop the apply context before destroying it.

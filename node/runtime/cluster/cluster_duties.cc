@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "node/config/config_reader.h"
 #include "node/replication/peers/peer_calls.h"
-#include "node/runtime/cluster/level_choice.h"
 #include "node/runtime/cluster/member_answers.h"
 #include "node/runtime/cluster/replication_faults.h"
 #include "proto/command.pb.h"
@@ -69,6 +68,8 @@ void ClusterDuties::Tick() {
   // Twice in a row: after a short suspension the node is current again at once.
   const bool is_current = parts_.health.IsCurrent();
   const bool is_outdated = !std::exchange(was_current_, is_current) && !is_current;
+  // The raise is a matter of seconds, unless a member prevents it.
+  if (!begun_ && !has_old_member_ && !draining()) return;
   if (draining() || clock_off_ || !parts_.policy.known() || is_outdated) {
     // Again: the first try may have failed, and others may hand a group to this node before they
     // hear that it leaves.
@@ -194,37 +195,11 @@ bool ClusterDuties::FailOver(const std::vector<raft::GroupStatus>& groups,
 void ClusterDuties::FollowPolicy(const std::vector<raft::GroupStatus>& groups) {
   const bool none = parts_.policy.Current()->version() == 0;
   const bool to_seed = none && !options_.seed_policy_text.empty();
-  const bool begun = HasBegun();
+  const bool begun = FollowLevel(groups);
   const bool known = begun && (!none || (!to_seed && HasNoPolicy(groups)));
   parts_.policy_holder.SetKnown(known);
-  parts_.health.SetPolicyPending(!known);
+  parts_.health.SetPolicyPending(none && !known);
   if (begun && to_seed && !clock_off_) SeedPolicy();
-}
-
-bool ClusterDuties::HasBegun() {
-  if (begun_) return true;
-  Beginning beginning{options_.first_level, parts_.level.agreed(),
-                      parts_.policy.Current()->version()};
-  (void)nodes(&beginning.list_version);
-  const absl::Duration now = parts_.clock.SinceBoot();
-  if (!BeginsHigher(beginning, WhatMembersSpeak(parts_.peers.nodes(), parts_.peers.beats(),
-                                                options_.self, parts_.level.build(), now))) {
-    begun_ = true;
-    next_beginning_ = now;
-    options_.on_begun();
-    return true;
-  }
-  if (clock_off_) return false;
-  command::Command command;
-  command::RaiseFeatureLevel& raise = *command.mutable_raise_feature_level();
-  raise.set_expected_level(beginning.agreed);
-  raise.set_level(beginning.first);
-  raise.set_actor("holdfastd");
-  raise.set_reason("new cluster whose initial nodes all support this level");
-  raise.set_expected_list_version(1 + beginning.list_version);
-  raise.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
-  ProposeBeginning(std::move(command), "feature_level_not_raised");
-  return false;
 }
 
 // Once it is known, an election in the control group stops nobody.
@@ -304,7 +279,11 @@ absl::Time ClusterDuties::SystemTime() const {
 
 void ClusterDuties::FollowClock(bool off) {
   if (std::exchange(clock_off_, off) == off) return;
-  parts_.host.SetLastResort(off || draining());
+  FollowLastResort();
+}
+
+void ClusterDuties::FollowLastResort() {
+  parts_.host.SetLastResort(draining() || has_old_member_ || parts_.load.clock_state().off);
 }
 
 void ClusterDuties::Place(std::vector<raft::GroupStatus> groups, absl::Duration now) {
@@ -468,10 +447,9 @@ bool ClusterDuties::MayTake(NodeId node) const {
   if (!heard || heard->beat.draining()) return false;
   if (MutexLock lock(mutex_); stalled_.contains(node)) return false;
   // It has not heard of the policy, so it attempts nothing.
-  const bool expects_one = parts_.policy.Current()->version() > 0 || !parts_.policy.known();
+  const bool expects_one = parts_.policy.Current()->version() > 0 ||
+                           (parts_.level.HasMinimum() && !parts_.policy.known());
   if (heard->beat.policy_version() == 0 && expects_one) return false;
-  // An older build does not report its own end of a broken link.
-  if (heard->beat.fitness().heartbeats().empty() && IsReportedUnreachable(node)) return false;
   // `recovering` is also set by a node that cannot lead or has a broken link.
   const peer_call::Fitness& fitness = heard->beat.fitness();
   return !fitness.overloaded() && !fitness.recovering() && !fitness.clock_off() &&
@@ -555,23 +533,24 @@ void ClusterDuties::HandOverLed(const std::vector<raft::GroupStatus>& groups) {
     const NodeId target = BestFollower(group, /*willing_only=*/!leaves && !parts_.policy.known());
     if (target == NodeId{}) continue;
     HandOver(group.group, target,
-             draining()   ? "this node is draining"
-             : clock_off_ ? "this node's clock is off"
-             : leaves     ? "this node is store-only"
-                          : "this node has not received the cluster's current policy");
+             draining()        ? "this node is draining"
+             : clock_off_      ? "this node's clock is off"
+             : leaves          ? "this node is store-only"
+             : has_old_member_ ? "this node cannot raise the feature level"
+                               : "this node has not received the cluster's current policy");
   }
 }
 
 void ClusterDuties::HandOverAll() {
   draining_.store(true);
-  parts_.host.SetLastResort(true);
+  FollowLastResort();
   parts_.peers.BeatSoon();
   HandOverLed(parts_.groups.Statuses());
 }
 
 void ClusterDuties::TakePartAgain() {
   draining_.store(false);
-  parts_.host.SetLastResort(parts_.load.clock_state().off);
+  FollowLastResort();
   parts_.peers.BeatSoon();
 }
 

@@ -2,8 +2,8 @@
 // ClusterDuties is what a node does because it is one of several: it keeps the table of leaders
 // current, tells peers how it is, places leaders (LeaderPlacement), hands all of them over when it
 // stops, is drained, doubts its clock, has not got the cluster's current policy or cannot do a
-// leader's work (PartialFailover), raises a new cluster to the feature level at which it begins,
-// and seeds its policy then. A node that is alone does the same, with nobody to talk to.
+// leader's work (PartialFailover), raises a cluster that is below the minimum feature level, and
+// seeds a new cluster's policy then. A node that is alone does the same, with nobody to talk to.
 //
 // Threads:  Tick() in the timers context; HandOverAll() and LeadsAnything() from another thread.
 //           MakeBeat(): any.
@@ -26,6 +26,7 @@
 #include "base/strong_id.h"
 #include "node/common/guarded_clock.h"
 #include "node/common/node_metrics.h"
+#include "node/common/node_mutation.h"
 #include "node/inbound/health/load_watch.h"
 #include "node/replication/control/feature_level.h"
 #include "node/replication/control/policy.h"
@@ -71,6 +72,7 @@ class ClusterDuties {
     // `on_begun` hears, in the timers context, that there is nothing left to agree.
     uint32_t first_level = kFirstFeatureLevel;
     std::function<void()> on_begun = [] {};
+    NodeMutation mutation = NodeMutation::kNone;
   };
 
   ClusterDuties(const Parts& parts, Options options);
@@ -108,8 +110,10 @@ class ClusterDuties {
   void FollowPolicy(const std::vector<raft::GroupStatus>& groups);
   // The cluster has no policy, as far as anybody knows who would.
   bool HasNoPolicy(const std::vector<raft::GroupStatus>& groups) const;
-  // False until the cluster is at the feature level at which it begins.
-  bool HasBegun();
+  // False while the cluster is below kMinimumLevel; it then proposes the raise, if that is safe.
+  bool FollowLevel(const std::vector<raft::GroupStatus>& groups);
+  // Publishes what keeps this node from raising the level.
+  void SetLevelObstacle(std::string obstacle);
   void SeedPolicy();
   // Whether a cluster of this feature level may have the policy; says so when it may not.
   bool SeedIsUsable();
@@ -120,6 +124,7 @@ class ClusterDuties {
   // What this node tells the others, and compares their clocks with.
   absl::Time SystemTime() const;
   void FollowClock(bool off);
+  void FollowLastResort();
   // Logs and publishes what has changed.
   LeaderFaults FindFaults(const std::vector<raft::GroupStatus>& groups, absl::Duration now);
   // The same for stalls and divergence. True: this node cannot replicate.
@@ -181,6 +186,8 @@ class ClusterDuties {
   std::atomic<bool> beginning_{false};
   bool was_current_ = true;  // At the last look.
   bool begun_ = false;
+  std::atomic<bool> has_old_member_{false};
+  std::string level_obstacle_;
   uint32_t seed_judged_at_ = 0;  // The level; 0: never.
   bool seed_is_usable_ = false;
   std::atomic<bool> recording_{false};

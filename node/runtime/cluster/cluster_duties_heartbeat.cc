@@ -39,7 +39,9 @@ void ClusterDuties::FillFaults(peer_call::Fitness* fitness) const {
   AddLastHeartbeats(parts_.peers.beats().All(), parts_.clock.SinceBoot(), fitness);
   MutexLock lock(mutex_);
   for (const NodeId node : unreachable_) fitness->add_unreachable(node.value());
-  if (!fitness->cannot_lead().empty() || own_link_fault_ || parts_.health.store_only()) {
+  fitness->set_below_minimum_level(!parts_.level.HasMinimum());
+  if (!fitness->cannot_lead().empty() || own_link_fault_ || parts_.health.store_only() ||
+      fitness->below_minimum_level()) {
     fitness->set_recovering(true);
   }
 }
@@ -52,8 +54,7 @@ peer_call::Beat ClusterDuties::MakeBeat() const {
     if (row.node == options_.self && !row.removed) beat.set_address(row.address);
   }
   beat.set_version(kVersion);
-  if (parts_.level.Has(Feature::kNodeFactsInHeartbeats))
-    beat.set_program_replaced(ProgramWasReplaced());
+  beat.set_program_replaced(ProgramWasReplaced());
   beat.set_feature_level_min(parts_.level.build().min);
   beat.set_feature_level_max(parts_.level.build().max);
   beat.set_started_us(absl::ToUnixMicros(started_));

@@ -86,7 +86,7 @@ NodeId ClusterDuties::FullyConnectedFollower(const raft::GroupStatus& group) con
     // These would hand the group back.
     if (beat.draining() || fitness.clock_off() || fitness.cannot_replicate()) continue;
     if (!beat.store_only()) return node;
-    if (beat.feature_level_max() >= LevelOf(Feature::kStoreOnlyControlLeader)) found = node;
+    if (options_.mutation != NodeMutation::kControlNotBridged) found = node;
   }
   return found;
 }

@@ -152,10 +152,7 @@ absl::Status ClusterVerbs::BeginTransfer(GroupId group, NodeId leader, NodeId ta
   request.mutable_hand_over()->set_to_node_id(target.value());
   const Awaited<absl::StatusOr<peer_call::Answer>> answer;
   parts_.room.Call(leader, std::move(request), kAskLeaderTimeout, answer.Callback());
-  const absl::Status begun = answer.Wait().status();
-  // Up to 0.3.0, a leader refuses a transfer to itself.
-  if (leader == target) return absl::OkStatus();
-  return Annotate(begun, format("node {}", leader.value()));
+  return Annotate(answer.Wait().status(), format("node {}", leader.value()));
 }
 
 absl::Status ClusterVerbs::Transfer(const admin::ClusterTransferRequest& request,

@@ -57,7 +57,7 @@ void FillFromBeat(const peer_call::Beat& beat, admin::ClusterNode* node) {
   node->set_recovering(beat.fitness().recovering() && beat.fitness().cannot_lead().empty() &&
                        beat.fitness().unreachable().empty() && !beat.store_only() &&
                        !beat.fitness().cannot_replicate() && !beat.fitness().stall_backoff() &&
-                       !beat.fitness().not_current());
+                       !beat.fitness().not_current() && !beat.fitness().below_minimum_level());
   node->set_store_only(beat.store_only());
   node->set_store_damaged(beat.fitness().store_damaged());
   node->set_admin_port(beat.admin_port());

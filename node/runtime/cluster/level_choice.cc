@@ -67,6 +67,7 @@ uint32_t HighestSpoken(uint32_t agreed, const std::vector<SpokenLevels>& members
 
 absl::StatusOr<uint32_t> ChooseLevel(uint32_t agreed, uint32_t wanted,
                                      const std::vector<SpokenLevels>& members, LevelScope scope) {
+  if (wanted != 0 && wanted <= agreed) return agreed;
   for (const SpokenLevels& member : members) {
     if (member.heard) continue;
     return MakeStatus(
@@ -75,13 +76,16 @@ absl::StatusOr<uint32_t> ChooseLevel(uint32_t agreed, uint32_t wanted,
         "or remove it with `holdfast cluster remove`",
         member.node.value());
   }
-  const uint32_t level = wanted != 0 ? wanted : HighestSpoken(agreed, members, scope);
-  if (level <= agreed) {
-    const uint32_t unreleased = HighestSpoken(agreed, members, LevelScope::kUnreleasedToo);
-    if (wanted == 0 && unreleased > agreed) return NotReleased(unreleased);
-    return MakeStatus(absl::StatusCode::kAlreadyExists,
-                      "the cluster is at feature level {} already{}", agreed,
-                      wanted != 0 ? "" : ", and not all of its nodes support a higher one");
+  uint32_t level = wanted != 0 ? wanted : HighestSpoken(agreed, members, scope);
+  if (level == agreed) {
+    // If some member has a higher level to offer, the upgrade is incomplete.
+    uint32_t limit = std::numeric_limits<uint32_t>::max();
+    for (const SpokenLevels& member : members) {
+      level = std::max(level, member.speaks.max);
+      if (scope == LevelScope::kReleased) limit = std::min(limit, member.speaks.released_max);
+    }
+    level = std::min(level, limit);
+    if (level <= agreed) return agreed;
   }
   for (const SpokenLevels& member : members) {
     if (member.speaks.Has(level)) continue;
@@ -100,13 +104,37 @@ absl::StatusOr<uint32_t> ChooseLevel(uint32_t agreed, uint32_t wanted,
   return level;
 }
 
-bool BeginsHigher(const Beginning& beginning, const std::vector<SpokenLevels>& members) {
-  const bool begun = beginning.agreed != kFirstFeatureLevel || beginning.policy_version != 0 ||
-                     beginning.list_version != 0;
-  return !begun && beginning.first > beginning.agreed &&
-         std::none_of(members.begin(), members.end(), [&](const SpokenLevels& member) {
-           return member.heard && !member.speaks.Has(beginning.first);
-         });
+AutomaticRaise ChooseAutomaticRaise(const RaiseFacts& facts,
+                                    const std::vector<SpokenLevels>& members) {
+  std::set<NodeId> heard;
+  uint32_t first = facts.first;
+  for (const SpokenLevels& member : members) {
+    if (!member.heard) continue;
+    if (!member.speaks.Has(kMinimumLevel))
+      return {.obstacle = OldMemberText(member.node.value(), member.version)};
+    heard.insert(member.node);
+    first = std::min(first, member.speaks.max);
+  }
+  if (first >= kMinimumLevel) return {first};
+  for (const NodeId node : facts.heard_only_by_others) {
+    if (heard.contains(node)) continue;
+    return {.obstacle = format("node {} runs but is unreachable from here, so its version is "
+                               "unknown: repair the link, or stop that node",
+                               node.value())};
+  }
+  const auto has_quorum = [&heard](const std::vector<NodeId>& voters) {
+    const auto is_heard = [&heard](NodeId voter) { return heard.contains(voter); };
+    return 2 * std::ranges::count_if(voters, is_heard) > std::ssize(voters);
+  };
+  if (!facts.knows_members || !std::ranges::all_of(facts.voters, has_quorum)) return {};
+  return {kMinimumLevel};
+}
+
+std::string AutomaticRaiseReason(uint32_t agreed) {
+  std::string reason = format("automatic, because version {} needs this level", kVersion);
+  if (agreed < 4) reason += "; failed and removed mail is now kept as dead letters";
+  if (agreed < 5) reason += "; a lost or damaged store is now rebuilt";
+  return reason + "; providers' templates are now read as Handlebars";
 }
 
 }  // namespace holdfast::node

@@ -1,12 +1,14 @@
 // node/runtime/cluster/level_choice.h
-// To which feature level an operator may raise the cluster: what every member's build speaks, as
-// its last beat said (docs/design/administration.md). Who is not heard might run any build.
+// To which feature level an operator may raise the cluster, and a node raises it by itself: by what
+// each member's build speaks, as its last beat said (docs/design/administration.md). Who is not
+// heard might run any build.
 // Threads: pure.
 #pragma once
 
 #include <absl/time/time.h>
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -45,22 +47,35 @@ enum class LevelScope { kReleased, kUnreleasedToo };
 uint32_t HighestSpoken(uint32_t agreed, const std::vector<SpokenLevels>& members,
                        LevelScope scope = LevelScope::kReleased);
 
-// What to propose for the wish `wanted`; 0: as high as possible within `scope`.
+// The level for the wish `wanted`; 0: as high as possible within `scope`. It is `agreed` if the
+// cluster has that level or a higher one, so that a repeated or automatic raise is no error.
 // kFailedPrecondition: a member is not heard, or its build does not speak that (the text names it),
-// or the level is outside `scope` (the text names the flag). kAlreadyExists: the cluster is there.
+// or the level is outside `scope` (the text names the flag).
 absl::StatusOr<uint32_t> ChooseLevel(uint32_t agreed, uint32_t wanted,
                                      const std::vector<SpokenLevels>& members,
                                      LevelScope scope = LevelScope::kReleased);
 
-// Whether a new cluster is still to be raised to `first`, which all its first nodes spoke when they
-// formed it. Not once it is there or has begun with less: it has a policy, nodes came or went, or
-// a member that is heard has an older build by now. Who is not heard is not waited for.
-struct Beginning {
+struct RaiseFacts {
+  uint32_t agreed = kFirstFeatureLevel;  // Below kMinimumLevel.
+  // Of a new cluster, which has no policy and whose members have not changed: what all its first
+  // nodes spoke when they formed it.
   uint32_t first = kFirstFeatureLevel;
-  uint32_t agreed = kFirstFeatureLevel;
-  uint64_t policy_version = 0;
-  uint64_t list_version = 0;
+  // This node is current, and has listened for so long that it has heard each member that runs.
+  bool knows_members = false;
+  std::set<NodeId> heard_only_by_others = {};
+  std::vector<std::vector<NodeId>> voters = {};  // Of each group.
 };
-bool BeginsHigher(const Beginning& beginning, const std::vector<SpokenLevels>& members);
+struct AutomaticRaise {
+  uint32_t level = 0;         // 0: not now.
+  std::string obstacle = {};  // Names a member that prevents it, and the ways out.
+};
+// A build that lacks the level exits at the entry that raises it. So no member that runs may have
+// such a build, and a quorum of each group must be known to have the level. A member that is down
+// is not waited for.
+AutomaticRaise ChooseAutomaticRaise(const RaiseFacts& facts,
+                                    const std::vector<SpokenLevels>& members);
+
+// For the audit log: why the node raises the level from `agreed`, and what that changes.
+std::string AutomaticRaiseReason(uint32_t agreed);
 
 }  // namespace holdfast::node

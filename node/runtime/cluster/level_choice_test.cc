@@ -45,13 +45,6 @@ TEST(LevelChoiceTest, WhoIsNotHeardMightSpeakAnything) {
   EXPECT_EQ(HighestSpoken(1, {Member(1, 1, 2), Silent(3)}), 1u);
 }
 
-TEST(LevelChoiceTest, WhatTheClusterSpeaksIsNoNews) {
-  EXPECT_EQ(ChooseLevel(2, 2, {Member(1, 1, 3)}).status().code(), absl::StatusCode::kAlreadyExists);
-  EXPECT_EQ(ChooseLevel(2, 1, {Member(1, 1, 3)}).status().code(), absl::StatusCode::kAlreadyExists);
-  const auto highest = ChooseLevel(2, 0, {Member(1, 1, 2), Member(2, 1, 3)});
-  EXPECT_EQ(highest.status().code(), absl::StatusCode::kAlreadyExists);
-}
-
 // Node 1, the one that is asked: it supports levels 1 to 3, of which 2 is released.
 SpokenLevels InDevelopment() {
   SpokenLevels self = Member(1, 1, 3);
@@ -66,13 +59,13 @@ TEST(LevelChoiceTest, APlainRaiseGoesToTheHighestReleasedLevel) {
   EXPECT_EQ(HighestSpoken(1, all), 2u);
   EXPECT_EQ(HighestSpoken(2, all), 2u) << "an unreleased level is not advised";
   EXPECT_EQ(HighestSpoken(3, all), 3u) << "it began there";
-  EXPECT_EQ(ChooseLevel(2, 2, all).status().code(), absl::StatusCode::kAlreadyExists);
-  EXPECT_EQ(ChooseLevel(3, 0, all).status().code(), absl::StatusCode::kAlreadyExists);
+  EXPECT_EQ(*ChooseLevel(2, 0, all), 2u);
+  EXPECT_EQ(*ChooseLevel(3, 0, all), 3u);
 }
 
 TEST(LevelChoiceTest, AnUnreleasedLevelNeedsTheFlag) {
   const std::vector<SpokenLevels> all = {InDevelopment(), Member(2, 1, 3)};
-  for (const auto& [agreed, wanted] : {std::pair{1u, 3u}, {2u, 3u}, {2u, 0u}}) {
+  for (const auto& [agreed, wanted] : {std::pair{1u, 3u}, {2u, 3u}}) {
     const auto refused = ChooseLevel(agreed, wanted, all);
     EXPECT_EQ(refused.status().code(), absl::StatusCode::kFailedPrecondition);
     EXPECT_TRUE(Message(refused.status()).starts_with("feature level 3 is not released yet"))
@@ -87,7 +80,6 @@ TEST(LevelChoiceTest, TheFlagIsNotSuggestedAndDoesNotHelpBesideAnOlderBuild) {
   const std::vector<SpokenLevels> all = {InDevelopment(), Member(2, 1, 2)};
   for (const LevelScope scope : {LevelScope::kReleased, LevelScope::kUnreleasedToo}) {
     EXPECT_EQ(*ChooseLevel(1, 0, all, scope), 2u);
-    EXPECT_EQ(ChooseLevel(2, 0, all, scope).status().code(), absl::StatusCode::kAlreadyExists);
     const auto refused = ChooseLevel(2, 3, all, scope);
     EXPECT_TRUE(Message(refused.status()).starts_with("node 2 runs version")) << refused.status();
   }
@@ -102,14 +94,59 @@ TEST(LevelChoiceTest, AFeatureOfAnUnreleasedLevelNamesTheFlag) {
             "needs feature level 3: holdfast cluster raise-level --unreleased");
 }
 
-TEST(LevelChoiceTest, ANewClusterBeginsAtWhatAllItsFirstNodesSpoke) {
-  const std::vector<SpokenLevels> all = {Member(1, 1, 2), Member(2, 1, 3), Silent(3)};
-  EXPECT_TRUE(BeginsHigher({.first = 2}, all)) << "who is not heard is not waited for";
-  EXPECT_FALSE(BeginsHigher({.first = 1}, all));
-  EXPECT_FALSE(BeginsHigher({.first = 2, .agreed = 2}, all)) << "it is there";
-  EXPECT_FALSE(BeginsHigher({.first = 2, .policy_version = 1}, all)) << "it began with less";
-  EXPECT_FALSE(BeginsHigher({.first = 2, .list_version = 1}, all));
-  EXPECT_FALSE(BeginsHigher({.first = 2}, {Member(1, 1, 2), Member(2, 1, 1)}))
+TEST(LevelChoiceTest, ALevelThatTheClusterHasIsNoErrorButAnIncompleteUpgradeIs) {
+  EXPECT_EQ(*ChooseLevel(7, 7, {Member(1, 1, 8), Silent(2)}), 7u);
+  EXPECT_EQ(*ChooseLevel(7, 5, {Member(1, 1, 8)}), 7u);
+  EXPECT_EQ(*ChooseLevel(8, 0, {Member(1, 1, 8), Member(2, 1, 8)}), 8u);
+  const auto refused = ChooseLevel(7, 0, {Member(1, 1, 7), Member(2, 1, 8)});
+  EXPECT_TRUE(Message(refused.status()).starts_with("node 1 runs version")) << refused.status();
+}
+
+RaiseFacts OfThree() {
+  return {.knows_members = true, .voters = {{NodeId{1}, NodeId{2}, NodeId{3}}}};
+}
+
+TEST(AutomaticRaiseTest, GoesToTheMinimumWithoutADeadMember) {
+  EXPECT_EQ(ChooseAutomaticRaise(OfThree(), {Member(1, 1, 8), Member(2, 1, 8), Silent(3)}).level,
+            kMinimumLevel);
+}
+
+TEST(AutomaticRaiseTest, NeedsAQuorumOfEachGroup) {
+  const std::vector<SpokenLevels> members = {Member(1, 1, 8), Member(2, 1, 7), Silent(3),
+                                             Silent(4)};
+  RaiseFacts facts = OfThree();
+  facts.voters.push_back({NodeId{1}, NodeId{3}, NodeId{4}});
+  const AutomaticRaise chosen = ChooseAutomaticRaise(facts, members);
+  EXPECT_EQ(chosen.level, 0u);
+  EXPECT_EQ(chosen.obstacle, "");
+}
+
+TEST(AutomaticRaiseTest, WaitsForMembersThatMayRun) {
+  const std::vector<SpokenLevels> members = {Member(1, 1, 8), Member(2, 1, 8), Silent(3)};
+  RaiseFacts facts = OfThree();
+  facts.knows_members = false;
+  EXPECT_EQ(ChooseAutomaticRaise(facts, members).level, 0u);
+  facts = OfThree();
+  facts.heard_only_by_others = {NodeId{3}};
+  const AutomaticRaise chosen = ChooseAutomaticRaise(facts, members);
+  EXPECT_EQ(chosen.level, 0u);
+  EXPECT_TRUE(chosen.obstacle.starts_with("node 3 runs but is unreachable")) << chosen.obstacle;
+}
+
+TEST(AutomaticRaiseTest, AnOldMemberPreventsItAndIsNamed) {
+  for (const uint32_t first : {1, 8}) {
+    RaiseFacts facts = OfThree();
+    facts.first = first;
+    const AutomaticRaise chosen =
+        ChooseAutomaticRaise(facts, {Member(1, 1, 8), Member(2, 1, 8), Member(3, 1, 6)});
+    EXPECT_EQ(chosen.level, 0u);
+    EXPECT_EQ(chosen.obstacle, OldMemberText(3, "0.2.0"));
+  }
+}
+
+TEST(AutomaticRaiseTest, ANewClusterBeginsAtWhatAllItsFirstNodesSpeak) {
+  EXPECT_EQ(ChooseAutomaticRaise({.first = 8}, {Member(1, 1, 8), Silent(2), Silent(3)}).level, 8u);
+  EXPECT_EQ(ChooseAutomaticRaise({.first = 8}, {Member(1, 1, 8), Member(2, 1, 7)}).level, 7u)
       << "node 2 has got an older build since";
 }
 

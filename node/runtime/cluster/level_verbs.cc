@@ -33,27 +33,21 @@ absl::Status ClusterVerbs::RaiseLevel(const admin::ClusterRaiseLevelRequest& req
   response->set_before(before);
   const LevelScope scope =
       request.unreleased() ? LevelScope::kUnreleasedToo : LevelScope::kReleased;
-  const absl::StatusOr<uint32_t> level = ChooseLevel(before, request.level(), members, scope);
-  const bool all_heard = std::all_of(members.begin(), members.end(),
-                                     [](const SpokenLevels& member) { return member.heard; });
-  const bool there = !level.ok() && (request.level() == 0 || request.level() == before);
-  if (there && all_heard && GroupsAt(before) < parts_.queues.size()) {
-    // It was asked for before, and the groups are still on their way.
-    response->set_level(before);
-    return AwaitLevel(before, deadline, response);
-  }
-  HOLDFAST_RETURN_IF_ERROR(level.status());
+  HOLDFAST_ASSIGN_OR_RETURN(const uint32_t level,
+                            ChooseLevel(before, request.level(), members, scope));
+  response->set_level(level);
+  // The groups may still be on their way.
+  if (level == before) return AwaitLevel(level, deadline, response);
   command::Command command;
   command::RaiseFeatureLevel& raise = *command.mutable_raise_feature_level();
   raise.set_expected_level(before);
-  raise.set_level(*level);
+  raise.set_level(level);
   raise.set_actor(actor);
   raise.set_reason(request.reason());
   raise.set_expected_list_version(1 + list_version);
   raise.set_stamped_us(absl::ToUnixMicros(parts_.clock.Now()));
   HOLDFAST_RETURN_IF_ERROR(Decide(std::move(command), deadline - kLevelAnswerTime));
-  response->set_level(*level);
-  return AwaitLevel(*level, deadline, response);
+  return AwaitLevel(level, deadline, response);
 }
 
 // A replica that can't be read counts as one that is behind.

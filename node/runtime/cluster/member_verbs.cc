@@ -122,7 +122,6 @@ absl::Status ClusterVerbs::Join(const admin::ClusterJoinRequest& request, const 
   }
   HOLDFAST_RETURN_IF_ERROR(
       Judge(NodeCommand::kReplace, replaces, request.force(), deadline).status());
-  if (request.odd_voters()) HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kOddVoters));
   command::Command command;
   command::AddNode& add = *command.mutable_add_node();
   add.set_node_id(node.value());

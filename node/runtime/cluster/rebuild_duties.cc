@@ -19,7 +19,6 @@ RebuildDuties::RebuildDuties(const Parts& parts) : parts_(parts) {
   parts.duties.Add({.name = "rebuilds",
                     .context = parts.timers,
                     .interval = kRebuildReportInterval,
-                    .feature = Feature::kRebuilds,
                     .pass = [this](const DutyPass& pass) { Report(pass); }});
 }
 
@@ -73,8 +72,6 @@ void RebuildDuties::Answer(NodeId node, const peer_call::Rebuild& request,
                            const PeerAnswer& reply) {
   if (parts_.groups.Applied(kControlGroup) == 0)
     return reply(absl::UnavailableError("the node is starting"));
-  if (!parts_.level.Has(Feature::kRebuilds))
-    return reply(absl::FailedPreconditionError("a rebuild needs feature level 5"));
   uint64_t version = 0;
   RebuildFacts facts = FactsOf(node, parts_.cluster.nodes(&version));
   peer_call::Answer answer;

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "node/backup_mx/outage/outage_service.h"
-#include "node/backup_mx/outage/refusal_guard.h"
 #include "node/outbound/bounce/backscatter.h"
 #include "node/outbound/bounce/expiry.h"
 #include "node/outbound/delivery/attempt_finding.h"
@@ -23,7 +22,6 @@ AttemptJudge::AttemptJudge(const Parts& parts)
       refusals_(parts, path_of_, parts.successes,
                 std::bind_front(&PathEvidence::IsPremature, &evidence_)),
       trials_(parts, parts.next_hops, path_of_),
-      untested_pauses_(parts),
       users_(parts) {}
 
 std::optional<AttemptReport> AttemptJudge::Prepare(AttemptTask& task,
@@ -89,18 +87,6 @@ bool AttemptJudge::IsExpired(const AttemptTask& task, const queue::MessageView& 
   return now >= ExpiryOf(message, task.destination, *parts_.policy.Current(), parts_.next_hops);
 }
 
-void AttemptJudge::AddReceiverFacts(const AttemptTask& task, const queue::MessageView& message,
-                                    AttemptFacts* facts) {
-  const AttemptReport& report = facts->report;
-  if (parts_.outages != nullptr) parts_.outages->AddDoubts(task, message, facts);
-  if (!parts_.level.Has(Feature::kTestedPauses)) {
-    // Refusals that a pool or a primary explains are no evidence against the destination.
-    const bool is_explained = facts->hosted || facts->source.may_be_accepted;
-    facts->has_untested_pause = untested_pauses_.Observe(
-        task.destination, task.mailer.sender, is_explained ? Decide(*facts).report : report);
-  }
-}
-
 void AttemptJudge::AddNodeFacts(const AttemptTask& task, const queue::MessageView& message,
                                 AttemptFacts* facts) {
   const AttemptReport& report = facts->report;
@@ -128,7 +114,7 @@ void AttemptJudge::AddNodeFacts(const AttemptTask& task, const queue::MessageVie
 }
 
 AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::MessageView& message,
-                                   uint32_t state_version, AttemptFacts facts) {
+                                   AttemptFacts facts) {
   const PolicySnapshot& policy = *task.policy;
   const command::Envelope& envelope = message.row.envelope();
   AddRouteFacts(task, &facts);
@@ -140,7 +126,8 @@ AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::Message
   const bool is_new = !facts.report.is_replayed;
   if (is_new) {
     unproven_.AddFacts(task, message.units[task.unit].row, &facts);
-    if (!facts.SparesDestination()) AddReceiverFacts(task, message, &facts);
+    if (!facts.SparesDestination() && parts_.outages != nullptr)
+      parts_.outages->AddDoubts(task, message, &facts);
     AddNodeFacts(task, message, &facts);
   }
   AttemptVerdict verdict = Decide(facts);
@@ -148,7 +135,6 @@ AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::Message
   // Only deferred mail expires, so this fact depends on all the others.
   const bool was_delayed = task.source && task.source->history.unanswered_us() != 0;
   if ((was_delayed || FindUnanswered(facts.report) != nullptr) &&
-      state_version >= LevelOf(Feature::kTestedPauses) &&
       IsExpired(task, message, facts.report.ended)) {
     facts.expiry_delay = parts_.stalls.DelayExpiry(task, verdict);
     if (facts.expiry_delay) verdict = Decide(facts);
@@ -158,7 +144,6 @@ AttemptVerdict AttemptJudge::Judge(const AttemptTask& task, const queue::Message
   if (is_new && !facts.fallback_wait) refusals_.OnVerdict(task, facts, verdict);
   users_.Hear(task, verdict.report);
   if (parts_.outages != nullptr) parts_.outages->OnVerdict(verdict);
-  if (state_version < LevelOf(Feature::kStoredRules)) AddGuardRemarks(&verdict);
   return verdict;
 }
 

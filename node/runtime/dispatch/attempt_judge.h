@@ -3,13 +3,12 @@
 // and calls Decide() (node/outbound/outcomes/outcome_rules.h).
 //
 //   AttemptFacts facts = judge.Observe(task, report);      // For every attempt.
-//   verdict = judge.Judge(task, message, version, facts);  // If its outcome is recorded.
+//   verdict = judge.Judge(task, message, facts);           // If its outcome is recorded.
 //
 // Threads:  owned by the apply context.
 // Lifetime: everything in Parts outlives it. Stop the apply context before destroying it.
 #pragma once
 
-#include "node/outbound/outcomes/destination_auto_pause.h"
 #include "node/outbound/outcomes/outcome_rules.h"
 #include "node/outbound/outcomes/pause_trials.h"
 #include "node/outbound/outcomes/unproven_mail.h"
@@ -44,9 +43,9 @@ class AttemptJudge {
   std::optional<AttemptReport> Prepare(AttemptTask& task, const queue::MessageView& message);
   // The result refers to `report`.
   AttemptFacts Observe(const AttemptTask& task, const AttemptReport& report);
-  // `message` is from before the attempt, and `state_version` that of its group.
+  // `message` is from before the attempt.
   AttemptVerdict Judge(const AttemptTask& task, const queue::MessageView& message,
-                       uint32_t state_version, AttemptFacts facts);
+                       AttemptFacts facts);
 
   // For the attempts of all nodes, with the first recipient that each has ended.
   void OnRecorded(const queue::AttemptRecorded& attempt, const queue::RecipientFinal& recipient);
@@ -58,11 +57,8 @@ class AttemptJudge {
   FailureConfirmation& confirmation() { return confirmation_; }
   PauseTrials& trials() { return trials_; }
   RouteFallbacks& fallbacks() { return parts_.fallbacks; }
-  const DestinationAutoPause& untested_pauses() const { return untested_pauses_; }
 
  private:
-  void AddReceiverFacts(const AttemptTask& task, const queue::MessageView& message,
-                        AttemptFacts* facts);
   void AddNodeFacts(const AttemptTask& task, const queue::MessageView& message,
                     AttemptFacts* facts);
   bool IsExpired(const AttemptTask& task, const queue::MessageView& message, absl::Time now) const;
@@ -73,7 +69,6 @@ class AttemptJudge {
   UnprovenMail unproven_{parts_.clock, evidence_};
   WideRefusals refusals_;
   PauseTrials trials_;
-  DestinationAutoPause untested_pauses_;
   UserAutoSuspend users_;
   FailureConfirmation confirmation_{parts_, parts_.connect_faults};
 };

@@ -29,7 +29,7 @@ inline void StampBounceClasses(const AttemptTask& task, const AttemptReport& rep
   }
 }
 
-// The same for the rule of each deferral, from Feature::kStoredRules on.
+// The same for the rule of each deferral.
 inline void StampRules(const AttemptVerdict& verdict, command::AttemptOutcome* outcome) {
   for (size_t i = 0; i < verdict.recipients.size(); ++i) {
     const auto& [rule, final_after] = verdict.recipients[i];

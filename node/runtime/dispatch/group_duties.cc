@@ -16,7 +16,6 @@
 #include "node/outbound/paths/source_assignment.h"
 #include "node/outbound/render/templated_mail.h"
 #include "node/outbound/suppression/send_check.h"
-#include "node/replication/control/features.h"
 #include "node/replication/control/hosted_domains.h"
 #include "node/runtime/dispatch/attempt_judge.h"
 #include "node/runtime/dispatch/dot_notes.h"
@@ -70,10 +69,7 @@ GroupDuties::GroupDuties(GroupId group, const DutyParts& parts, const DutyOption
       parts_(parts),
       options_(options),
       rows_(parts.groups.Rows(group)),
-      route_lookup_(parts.policy, parts.next_hops, parts.clock,
-                    [&self_pause = parts.judge.untested_pauses()](std::string_view destination) {
-                      return self_pause.IsOnTrial(destination);
-                    }),
+      route_lookup_(parts.policy, parts.next_hops, parts.clock),
       scheduler_(options.scheduler, route_lookup_, parts.permits, group.value()),
       next_hop_entry_(scheduler_, parts.next_hops, parts.policy, parts.apply, parts.clock,
                       parts.judge.trials()),
@@ -224,10 +220,17 @@ std::vector<uint64_t> GroupDuties::UnderWay(uint64_t boot_id,
 
 void GroupDuties::Tick() {
   recorder_->Tick();
+  if (!has_minimum_level_ && !IsBelow(kMinimumLevel)) {
+    has_minimum_level_ = true;
+    // Only now can the nodes record what their dot notes say, so the wait for them begins anew.
+    in_doubt_.OnLeaderChange();
+  }
   // The policy says how long a recipient's copy is kept.
-  if (parts_.policy.known() && parts_.health.IsCurrent()) noted_.Tick(GroupReader(*rows_));
+  if (has_minimum_level_ && parts_.policy.known() && parts_.health.IsCurrent())
+    noted_.Tick(GroupReader(*rows_));
   if (!leads_) return;
   FollowHandOver();
+  FollowLevel();
   const absl::Duration now = parts_.clock.SinceBoot();
   const bool is_passive = IsPassive();
   if (!std::exchange(was_passive_, is_passive) && is_passive) {
@@ -241,7 +244,6 @@ void GroupDuties::Tick() {
     FollowQuarantine();
     unreadable_.Tick();
   }
-  FollowLevel();
   if (now >= next_stale_sweep_) AbandonStale();
   SweepSuppressed(*parts_.policy.Current());
   ProposeRetry(retries_.Step(GroupReader(*rows_), parts_.clock.Now()));
@@ -263,7 +265,9 @@ void GroupDuties::FollowLevel() {
   const bool early = options_.mutation == NodeMutation::kRaiseEarly;
   const uint32_t agreed = early ? parts_.level.build().max : parts_.level.agreed();
   const absl::Duration now = parts_.clock.SinceBoot();
-  if (!IsBelow(agreed) || now < next_raise_) return;
+  if (agreed < kMinimumLevel || !IsBelow(agreed) || now < next_raise_) return;
+  // Quarantines expire by the entry's timestamp.
+  if (!parts_.health.MayStamp().ok() || !parts_.health.has_compared_clock()) return;
   next_raise_ = now + kSweepInterval;  // The proposal may be lost.
   Log(LogLevel::kInfo, "raises_state_version",
       {{"group", group_.value()}, {"from", state_version_}, {"to", agreed}});
@@ -282,7 +286,7 @@ void GroupDuties::Wake() {
 }
 
 void GroupDuties::RunScheduler(bool all_due) {
-  // A group below the cluster's level would record outcomes by older rules, without dead letters.
+  // A group below the cluster's level would record outcomes by older rules.
   scheduler_.SetPaused(!MayAttempt() || recorder_->stuck() || IsBelow(parts_.level.agreed()));
   parts_.permits.Advance(parts_.clock.SinceBoot());
   scheduler_.SetBulkPaused(parts_.send_check != nullptr && parts_.send_check->bulk_must_wait());
@@ -293,8 +297,7 @@ void GroupDuties::RunScheduler(bool all_due) {
   }
   // Before it grants by the old one.
   const std::shared_ptr<const PolicySnapshot> policy = parts_.policy.Current();
-  const std::pair pauses(
-      policy->pauses(), parts_.judge.untested_pauses().changes() + parts_.next_hops.ramp_changes());
+  const std::pair pauses(policy->pauses(), parts_.next_hops.ramp_changes());
   const bool other_pauses = std::exchange(pauses_, pauses) != pauses;
   const bool other_domains =
       std::exchange(hosted_domains_, policy->hosted_domains()) != policy->hosted_domains();
@@ -427,8 +430,7 @@ std::shared_ptr<AttemptTask> GroupDuties::MakeTask(const queue::Grant& grant,
   task->leadership = leadership_;
   task->destination = unit.row.destination();
   task->attempts_before = unit.row.attempts();
-  const bool counts_extra = state_version_ >= LevelOf(Feature::kAdaptiveLimits);
-  task->extra_attempts = counts_extra ? unit.row.extra_attempts() : unit.row.attempts();
+  task->extra_attempts = unit.row.extra_attempts();
   if (grant.is_throttled) {
     task->receiver = std::make_shared<ReceiverUse>();
     task->receiver->verdict = {.wait = absl::ZeroDuration(), .may_be_path_failure = false};
@@ -554,9 +556,7 @@ void GroupDuties::OnAttemptDone(const std::shared_ptr<AttemptTask>& task,
     EndUntried(*task, *view, intended,
                [this, task, key = found.key, report] { AwaitContent(*task, key, report); });
   } else {
-    // An older build ends at fields that it does not know.
-    if (state_version_ < std::max(2U, parts_.level.agreed())) state_version_ = StateVersion();
-    AttemptVerdict verdict = parts_.judge.Judge(*task, *view, state_version_, std::move(facts));
+    AttemptVerdict verdict = parts_.judge.Judge(*task, *view, std::move(facts));
     sender_retry_.OnVerdict(*task, view->row.envelope(), &verdict);
     if (verdict.ends_backoff) under_way_.AskAgain(found.key, task->destination);
     if (outcomes_.MayReportDelay(*view, task->unit, verdict.report, *parts_.policy.Current())) {
@@ -604,18 +604,12 @@ void GroupDuties::RecordOutcome(const AttemptTask& task, const AttemptVerdict& v
   split_units_.Schedule(found.key, report, view.units[task.unit].row.due_us(), &made.outcome);
   if (task.source && task.source->outcome) *made.outcome.mutable_source() = *task.source->outcome;
   AddSuppressions(task, report, &made.outcome);
-  if (verdict.history && state_version_ >= LevelOf(Feature::kTestedPauses)) {
-    *made.outcome.mutable_source()->mutable_history() = *verdict.history;
-  }
-  if (state_version_ >= LevelOf(Feature::kAdaptiveLimits))
-    made.outcome.set_is_extra(report.is_extra);
-  if (state_version_ < 2) FitFirstVersion(&made.outcome);
-  if (state_version_ >= 3) StampKeepPeriods(view.row.envelope(), *policy, &made.outcome);
-  if (state_version_ >= 3) StampBounceClasses(task, report, &made.outcome);
-  if (state_version_ >= LevelOf(Feature::kStoredRules)) StampRules(verdict, &made.outcome);
-  if (state_version_ >= 4) {
-    StampDeadLetters(view.row.envelope(), report, *policy, outcomes_.is_known(), &made.outcome);
-  }
+  if (verdict.history) *made.outcome.mutable_source()->mutable_history() = *verdict.history;
+  made.outcome.set_is_extra(report.is_extra);
+  StampKeepPeriods(view.row.envelope(), *policy, &made.outcome);
+  StampBounceClasses(task, report, &made.outcome);
+  StampRules(verdict, &made.outcome);
+  StampDeadLetters(view.row.envelope(), report, *policy, outcomes_.is_known(), &made.outcome);
   if (options_.mutation == NodeMutation::kNoticeTwice && !made.notices.empty()) {
     MadeOutcome again = outcomes_.Make(view, task.unit, KeyOf(attempt_id), task.recipients, report,
                                        *policy, random_.Next());

@@ -200,7 +200,7 @@ class GroupDuties {
   void LetNextSuspectIn(uint64_t attempt_id);
   // No attempt starts, and nothing is settled or abandoned. Outcomes of attempts past their dot are
   // recorded all the same, for without them mail would be repeated.
-  bool IsPassive() const { return !parts_.health.MayDeliver(); }
+  bool IsPassive() const { return !has_minimum_level_ || !parts_.health.MayDeliver(); }
   // This node leads, and will for a while.
   bool MayAttempt() const { return leads_ && !hand_over_ && !draining_ && !IsPassive(); }
   // `task` was granted in this leadership: what other leaders did meanwhile it can't know.
@@ -252,6 +252,7 @@ class GroupDuties {
   uint64_t leadership_ = 0;  // How many this life has seen begin.
   bool draining_ = false;
   bool waking_ = false;
+  bool has_minimum_level_ = false;
   bool was_passive_ = false;  // At the last tick.
   uint64_t policy_version_ = 0;
   // When they were looked at last, with the count of changes to limits.

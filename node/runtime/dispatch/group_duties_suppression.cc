@@ -25,19 +25,18 @@ namespace {
 using PendingCause = command::PendingSuppression::Cause;
 
 std::optional<PendingCause> FailureCauseOf(const command::RecipientOutcome& recorded,
-                                           const smtp::RecipientOutcome& said, uint32_t level) {
+                                           const smtp::RecipientOutcome& said) {
   const bool bounced = recorded.result() == command::RESULT_BOUNCED;
   if (!bounced && recorded.result() != command::RESULT_EXPIRED) return std::nullopt;
   // DNS says that the domain does not exist, or takes no mail.
   if (bounced && said.phase == smtp::Phase::kRoute && recorded.enhanced().starts_with("5.1.")) {
-    if (level < LevelOf(Feature::kOptOuts)) return std::nullopt;
     return command::PendingSuppression::NO_SUCH_DOMAIN;
   }
   const smtp::ReplyMeaning& meaning = said.answer.meaning;
   if (meaning.IsCertainly(smtp::ReplyCause::kMailboxFull)) {
     return command::PendingSuppression::MAILBOX_FULL;
   }
-  if (bounced && meaning.doubtful && level >= LevelOf(Feature::kDoubtfulRefusals)) {
+  if (bounced && meaning.doubtful) {
     return command::PendingSuppression::DOUBTFUL_RECIPIENT;
   }
   if (!bounced || !meaning.IsCertainly(smtp::ReplyCause::kNoSuchRecipient)) return std::nullopt;
@@ -112,14 +111,14 @@ void NoteRecentOutcomes(const AttemptTask& task, const AttemptReport& report, Re
   }
 }
 
-void AddPendingRows(const AttemptTask& task, const AttemptReport& report, uint32_t level,
+void AddPendingRows(const AttemptTask& task, const AttemptReport& report,
                     command::AttemptOutcome* outcome) {
   const MailOrigin& origin = task.stream->origin;
   // The outcome begins with the attempt's recipients, in their order.
   for (size_t i = 0; i < task.recipients.size(); ++i) {
     const AttemptRecipient& recipient = task.recipients[i];
     command::RecipientOutcome& recorded = *outcome->mutable_recipients(static_cast<int>(i));
-    std::optional<PendingCause> cause = FailureCauseOf(recorded, report.outcomes[i], level);
+    std::optional<PendingCause> cause = FailureCauseOf(recorded, report.outcomes[i]);
     if (recorded.result() == command::RESULT_DELIVERED &&
         task.stream->counted.contains(recipient.index)) {
       cause = command::PendingSuppression::DELIVERED;
@@ -130,7 +129,7 @@ void AddPendingRows(const AttemptTask& task, const AttemptReport& report, uint32
     if (!cause || recipient.is_copy || (is_per_mailing && origin.mailing.empty())) continue;
     command::PendingSuppression& pending = *recorded.mutable_suppression();
     pending.set_cause(*cause);
-    if (is_unknown && level >= LevelOf(Feature::kOptOuts)) {
+    if (is_unknown) {
       pending.set_destination(task.destination);
       pending.set_sender(task.mailer.sender);
     }
@@ -212,8 +211,7 @@ void GroupDuties::AwaitSuppressionTable(const std::shared_ptr<AttemptTask>& task
                                         std::function<void(bool)> done) {
   if (parts_.send_check == nullptr) return done(true);
   // The refusals of a primary are judged in node/backup_mx/outage.
-  if (parts_.level.Has(Feature::kHostMassFailures) &&
-      task->policy->Hosted(task->destination) == nullptr) {
+  if (task->policy->Hosted(task->destination) == nullptr) {
     task->recent = parts_.send_check->outcomes();
   }
   if (task->stream == nullptr) return done(true);
@@ -227,15 +225,11 @@ void GroupDuties::AwaitSuppressionTable(const std::shared_ptr<AttemptTask>& task
 absl::Status GroupDuties::CheckSuppressionTable(const queue::QueueId& id, AttemptTask& task) const {
   if (task.suppression == nullptr || parts_.send_check == nullptr) return absl::OkStatus();
   const std::shared_ptr<const RecordSnapshot> records = parts_.records.Current();
-  absl::Status status = LeaveOutByTable(
-      *parts_.send_check, {*task.policy, *records, parts_.level.Has(Feature::kOptOuts)}, task);
+  absl::Status status = LeaveOutByTable(*parts_.send_check, {*task.policy, *records}, task);
   if (task.stream == nullptr) return status;
   StreamAttempt& found = *task.stream;
   const StreamSettings* const stream = FindStream(task.policy->settings(), found.origin.stream);
-  std::optional<std::string> sender;
-  if (parts_.level.Has(Feature::kSenderInLink)) {
-    sender = CanonicalDomainOf(task.transaction.reverse_path);
-  }
+  const std::string sender = CanonicalDomainOf(task.transaction.reverse_path);
   for (AttemptRecipient& one : task.recipients) {
     absl::StatusOr<SendCheck::Verdict> verdict =
         parts_.send_check->Check(found.origin, stream, id, one.recipient.mailbox, sender);
@@ -262,7 +256,7 @@ void GroupDuties::DeferUnchecked(const std::shared_ptr<AttemptTask>& task,
 
 void GroupDuties::AddSuppressions(const AttemptTask& task, const AttemptReport& report,
                                   command::AttemptOutcome* outcome) {
-  if (task.stream != nullptr) AddPendingRows(task, report, parts_.level.agreed(), outcome);
+  if (task.stream != nullptr) AddPendingRows(task, report, outcome);
   if (parts_.send_check != nullptr) {
     NoteRecentOutcomes(task, report, ReceiverOfTask(task, parts_.next_hops),
                        parts_.clock.SinceBoot(), *parts_.send_check->outcomes(), outcome);

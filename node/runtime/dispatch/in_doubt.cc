@@ -48,7 +48,7 @@ void InDoubt::Sweep(const queue::TablesReader& rows) {
     if (Waits(unit, now)) continue;
     const absl::StatusOr<queue::MessageView> view =
         queue::ShowMessage(rows, unit.key.queue_id, parts_.clock.Now());
-    if (view.ok()) Settle(unit, *view, queue::ReadStateVersion(rows).value_or(0));
+    if (view.ok()) Settle(unit, *view);
   }
 }
 
@@ -95,8 +95,7 @@ bool InDoubt::Waits(const queue::InDoubtUnit& unit, absl::Duration now) const {
          now;
 }
 
-void InDoubt::Settle(const queue::InDoubtUnit& unit, const queue::MessageView& view,
-                     uint32_t state_version) {
+void InDoubt::Settle(const queue::InDoubtUnit& unit, const queue::MessageView& view) {
   // The following steps read the message to build DSNs.
   if (parts_.notes.Of(unit.key) == Suspicion::kQuarantine) {
     parts_.holds.Quarantine(unit.key, view);
@@ -121,9 +120,7 @@ void InDoubt::Settle(const queue::InDoubtUnit& unit, const queue::MessageView& v
   const bool has_note = parts_.under_way.Has(unit.key);
   if (!has_note) parts_.notes.Begin(unit.key);
   MadeOutcome made = parts_.outcomes.MakeUnknown(view, unit, *policy, parts_.clock.Now());
-  if (state_version >= queue::kDeadLetterStateVersion) {
-    StampDeadLetters(view.row.envelope(), AttemptReport(), *policy, nullptr, &made.outcome);
-  }
+  StampDeadLetters(view.row.envelope(), AttemptReport(), *policy, nullptr, &made.outcome);
   parts_.recorder.Outcome(std::move(made),
                           [this, attempt = unit.attempt] { settling_.erase(attempt); });
   if (!has_note) parts_.notes.Interrupt(unit.key);

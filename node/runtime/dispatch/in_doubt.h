@@ -59,8 +59,7 @@ class InDoubt {
  private:
   void AskMakers(const std::vector<queue::InDoubtUnit>& units, absl::Duration now);
   bool Waits(const queue::InDoubtUnit& unit, absl::Duration now) const;
-  void Settle(const queue::InDoubtUnit& unit, const queue::MessageView& view,
-              uint32_t state_version);
+  void Settle(const queue::InDoubtUnit& unit, const queue::MessageView& view);
 
   const GroupId group_;
   const AttemptMaker self_;

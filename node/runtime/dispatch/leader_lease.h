@@ -2,8 +2,7 @@
 // LeaderLease says whether this node's committed intents are certainly still open: the fence before
 // a final dot. If a quorum acknowledged something sent at time T, any other leader is elected after
 // T, and settles no intent for the least election timeout (InDoubt). So until then, less a margin,
-// no other leader attempts this unit. Below feature level 4 the voters also withhold their votes
-// for that time (Raft thesis, 6.4.1). From then on a lease does not prove that this node leads.
+// no other leader attempts this unit. A lease does not prove that this node leads.
 //
 // The committing of an entry is such an acknowledgement: it was proposed after T. When that is too
 // long ago, a read point is asked for, which is another. A leader that handed over, or asked

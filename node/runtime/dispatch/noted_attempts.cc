@@ -81,9 +81,7 @@ void NotedAttempts::Settle(const DotNote& note, const queue::TablesReader& rows)
        {"destination", unit.destination()},
        {"reason", format("recipients delivered: {}", note.delivered.count())}});
   MadeOutcome made = MakeOutcome(note, *view, in_doubt);
-  const uint32_t version = queue::ReadStateVersion(rows).value_or(0);
-  if (version < 2) FitFirstVersion(&made.outcome);
-  if (version >= 3) StampKeepPeriods(view->row.envelope(), *policy, &made.outcome);
+  StampKeepPeriods(view->row.envelope(), *policy, &made.outcome);
   parts_.recorder.Outcome(std::move(made), [] {});
 }
 

@@ -194,16 +194,6 @@ queue::RetryRule RetryRuleOf(const RetrySettings& settings) {
   return rule;
 }
 
-void FitFirstVersion(command::AttemptOutcome* outcome) {
-  outcome->clear_local();
-  outcome->clear_dkim();
-  for (command::RecipientOutcome& one : *outcome->mutable_recipients()) {
-    one.clear_remote();
-    one.clear_tls();
-    one.clear_local();
-  }
-}
-
 bool OutcomeWriter::MayReportDelay(const queue::MessageView& message, uint32_t unit,
                                    const AttemptReport& report,
                                    const PolicySnapshot& policy) const {
@@ -415,7 +405,6 @@ MadeOutcome OutcomeWriter::MakeUnknown(const queue::MessageView& message,
   }
   if (!facts.empty()) made.notices = notices_.Make(message, facts, policy, now);
   MarkWithheldDsns(message.row.envelope(), facts, policy, &outcome);
-  // Domains are hosted only from feature level 3 on, where every node knows the field.
   StampKeepPeriods(message.row.envelope(), policy, &outcome);
   return made;
 }

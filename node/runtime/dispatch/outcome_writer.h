@@ -31,9 +31,6 @@ struct MadeOutcome {
 
 queue::RetryRule RetryRuleOf(const RetrySettings& settings);
 
-// Leaves out what groups below state version 2 don't know.
-void FitFirstVersion(command::AttemptOutcome* outcome);
-
 class OutcomeWriter {
  public:
   OutcomeWriter(const NoticeWriter& notices, const NextHops& next_hops,

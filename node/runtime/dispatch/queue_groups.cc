@@ -64,9 +64,11 @@ QueueGroups::QueueGroups(const Parts& parts, const Options& options, AttemptEdge
       RouteFallbacks::Parts{parts_, *runner_, logins_, connect_faults_, successes_, retry});
   MakeStallMonitor();
   MakeOutageService();
+  OutageService* const guard =
+      options_.mutation == NodeMutation::kNoRefusalGuard ? nullptr : outages_.get();
   judge_ = std::make_unique<AttemptJudge>(
       AttemptJudge::Parts{parts_, shares_.next_hops(), successes_, *sources_, *stalls_,
-                          connect_faults_, *fallbacks_, outages_.get(), retry});
+                          connect_faults_, *fallbacks_, guard, retry});
   if (parts.tables != nullptr)
     send_check_ = std::make_unique<SendCheck>(*parts.tables, parts.clock);
   const auto notices = [this](GroupId group) {
@@ -219,7 +221,8 @@ void QueueGroups::AddDuties() {
   duties.AddTicked("tunnels", apply, pools_->server());
   duties.AddTicked("ip_pools", apply, *pools_, Pools::kTickInterval);
   duties.AddTicked("delivery_paths", apply, *stalls_, StallMonitor::kTickInterval);
-  duties.AddTicked("pause_trials", apply, judge_->trials());
+  if (options_.mutation != NodeMutation::kNoPauseTrials)
+    duties.AddTicked("pause_trials", apply, judge_->trials());
   duties.AddTicked("path_evidence", apply, judge_->evidence(), PathEvidence::kTickInterval);
   duties.AddTicked("unproven_mail", apply, judge_->unproven(), UnprovenMail::kTickInterval);
   duties.AddTicked("resolver_check", apply, judge_->confirmation().resolver(),

@@ -85,8 +85,7 @@ void RefusalReports::Pass(const DutyPass& pass) {
     MutexLock lock(mutex_);
     causes_ = refusals_.ByCause();
   }
-  // Older builds know neither idempotency keys nor `is_digest`.
-  if (!parts_.health.MayDeliver() || !parts_.level.Has(Feature::kDeadLetters)) return;
+  if (!parts_.health.MayDeliver()) return;
   const absl::Time now = parts_.clock.Now();
   const auto leads = [this](GroupId group) { return parts_.groups.LeaderOf(group).here; };
   std::set<std::string> proposed;

@@ -42,7 +42,6 @@ class RefusalReportsTest : public testing::Test {
   using Mail = std::vector<std::string>;
 
   RefusalReportsTest() {
-    level_.Agree(6);
     command::Command raise;
     raise.mutable_raise_state_version()->set_version(6);
     EXPECT_TRUE(groups_.queue.Apply(raise).verdict.ok());
@@ -54,7 +53,7 @@ class RefusalReportsTest : public testing::Test {
   }
 
   void Restart() {
-    env_.emplace(TestEnv(clock_, groups_, level_, policy_));
+    env_.emplace(TestEnv(clock_, groups_, policy_));
     const auto next_id = [this] { return queue::testing::TestId(++last_id_).ToString(); };
     const auto notices = [next_id](GroupId) {
       const auto read = [](const auto&) { return std::make_shared<const std::string>("A: b\r\n"); };
@@ -111,7 +110,6 @@ class RefusalReportsTest : public testing::Test {
   std::string content_;
   ManualClock clock_{queue::testing::AtSecond(0)};
   OneGroup groups_;
-  FeatureLevel level_{kBuildLevels, [](const absl::Status&) {}};
   PolicyHolder policy_;
   const NextHops next_hops_;
   std::optional<NodeEnv> env_;

@@ -332,7 +332,7 @@ void History::FollowDisk() {
 }
 
 bool History::IsLasting(GroupId group, const history::Gap& gap) const {
-  if (parts_.peers.alone() || !parts_.level.Has(Feature::kHistoryParts)) return true;
+  if (parts_.peers.alone()) return true;
   const std::vector<NodeId> peers = parts_.peers.peers();
   const absl::Duration silent_before = parts_.clock.SinceBoot() - kSilentFor;
   MutexLock lock(mutex_);

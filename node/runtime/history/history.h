@@ -47,7 +47,6 @@ class History final : public AppliedListener {
 
   struct Parts {
     Peers& peers;
-    const FeatureLevel& level;
     const Clock& clock;
     AppliedOnlooker* onlooker = nullptr;  // Null: there is none.
   };

@@ -95,7 +95,7 @@ absl::StatusOr<peer_call::HistoryPart> History::PartOf(const peer_call::HistoryP
 }
 
 void History::AskForGap() {
-  if (asking_ || parts_.peers.alone() || !parts_.level.Has(Feature::kHistoryParts)) return;
+  if (asking_ || parts_.peers.alone()) return;
   const absl::Duration now = parts_.clock.SinceBoot();
   for (const auto& [group, cover] : covers_) {
     for (const history::Gap& gap : cover.gaps()) {

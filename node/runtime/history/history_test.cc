@@ -126,14 +126,12 @@ class AskedPeers final : public FakePeers {
 
 class HistoryTest : public testing::Test {
  protected:
-  HistoryTest() { level_.Agree(2); }
-
   std::unique_ptr<History> Start(const std::string& name, Peers& peers, uint64_t applied = 0) {
     History::Options options;
     options.store.directory = testing::TempDir() + "/" + name;
     if (started_.insert(name).second) std::filesystem::remove_all(options.store.directory);
     options.applied[kMailGroup] = applied;
-    return History::Start({peers, level_, clock_}, options);
+    return History::Start({peers, clock_}, options);
   }
   static std::vector<std::string> TypesOf(const History& history, uint32_t id) {
     std::vector<std::string> types;
@@ -163,7 +161,6 @@ class HistoryTest : public testing::Test {
     }
   }
 
-  FeatureLevel level_{{1, 2}, [](const absl::Status&) {}};
   const SystemClock clock_;
   FakePeers alone_;
   Log log_;
@@ -188,7 +185,7 @@ TEST_F(HistoryTest, SortedPagesAreOldestFirstAndLoseNoLateEvent) {
   options.store.directory = testing::TempDir() + "/sorted";
   std::filesystem::remove_all(options.store.directory);
   options.applied = {{kMailGroup, 0}, {kQuietGroup, 0}};
-  const auto history = History::Start({alone_, level_, clock_}, options);
+  const auto history = History::Start({alone_, clock_}, options);
   // The id is the time in seconds. Each four are logged in reverse.
   Log quiet;
   for (uint32_t id = 4; id < 304; ++id) (id % 10 == 0 ? quiet : log_).Enqueue(id ^ 3);
@@ -351,7 +348,7 @@ TEST_F(HistoryTest, ResumesAfterAFailedWriteAndRecordsTheGap) {
   History::Options options;
   options.store.directory = testing::TempDir() + "/resumes";
   std::filesystem::remove_all(options.store.directory);
-  const auto history = History::Start({alone_, level_, clock}, options);
+  const auto history = History::Start({alone_, clock}, options);
   for (uint32_t id = 1; id <= 4; ++id) log_.Deliver(id);
   log_.GiveTo(*history, 1, 3);
   EXPECT_EQ(history->Warning(), "");

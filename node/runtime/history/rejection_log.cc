@@ -70,7 +70,6 @@ admin::TraceResponse PageOfNode(NodeId node, const absl::StatusOr<peer_call::Ans
   page.Clear();
   page.add_silent_nodes(node.value());
   std::string why = "it does not answer";
-  if (absl::IsUnimplemented(answer.status())) why = "it runs an older version";
   if (absl::IsFailedPrecondition(answer.status())) why = MendUtf8(Message(answer.status()));
   page.add_warnings(format("the rejections of node {} are missing: {}", node.value(), why));
   return page;

@@ -23,8 +23,8 @@ namespace holdfast::node {
 namespace {
 
 RoutedGroups::Parts GroupParts(const NodeSettings& settings, const RelayEdges& edges,
-                               const ProposalGuard& guard) {
-  return {edges.host, edges.store, edges.peers, edges.clock, settings.node_id, &guard};
+                               const ProposalGuard& guard, const FeatureLevel& level) {
+  return {edges.host, edges.store, edges.peers, edges.clock, settings.node_id, guard, level};
 }
 
 TableStore::Parts TableParts(const NodeSettings& settings, const RelayState& state,
@@ -36,7 +36,6 @@ TableStore::Parts TableParts(const NodeSettings& settings, const RelayState& sta
   };
   return {.groups = groups,
           .peers = edges.peers,
-          .level = state.level,
           .clock = edges.clock,
           .self = settings.node_id,
           .seed = edges.boot_id,
@@ -97,14 +96,14 @@ QueueGroups::Options QueueOptionsOf(const NodeSettings& settings, const RelayEdg
 Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
              const RelayOptions& options)
     : proposals_(state.records),
-      groups_(GroupParts(settings, edges, proposals_), RoutingOf(settings)),
+      groups_(GroupParts(settings, edges, proposals_, state.level), RoutingOf(settings)),
       duties_(edges.clock, state.level, groups_, state.registry),
       env_{edges.clock, settings.node_id, settings.hostname, options.queue_groups,
            groups_,     edges.peers,      state.policy,      state.records,
            state.level, state.health,     state.registry,    duties_,
            edges.apply, edges.timers,     edges.background},
       tables_(TableParts(settings, state, edges, groups_, options.table_reads), options.tables),
-      recipients_({tables_, state.policy, state.level, state.hosted_hooks, edges.clock}),
+      recipients_({tables_, state.policy, state.hosted_hooks, edges.clock}),
       hosted_watch_(CacheHostedDomains(tables_, state.policy)),
       replays_(MakeReplays(settings, env_, options)),
       submit_({env_, state.leaders, state.metrics, replays_.get(), settings.timing.commit_timeout,
@@ -134,7 +133,7 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
                                state.policy, queues_, groups_, edges.guard},
           ClusterDuties::Options{settings.node_id, settings.hostname, options.seed_policy_text,
                                  settings.policy_file, SheddingOptionsOf(settings),
-                                 options.first_level, options.on_begun})),
+                                 options.first_level, options.on_begun, options.mutation})),
       rebuilds_(std::make_unique<RebuildDuties>(
           RebuildDuties::Parts{env_, edges.host, *cluster_, options.mutation})),
       membership_(std::make_unique<MembershipWatch>(
@@ -151,7 +150,8 @@ Relay::Relay(const NodeSettings& settings, RelayState& state, RelayEdges edges,
   duties_.AddTicked("cluster", edges.timers, *cluster_);
   AddPostdatedRetries(env_);
   AddFullDiskDuty(env_, edges.host);
-  AddMassFailureWatch(env_, tables_, queues_.send_check()->outcomes());
+  if (options.mutation != NodeMutation::kNoMassFailureWatch)
+    AddMassFailureWatch(env_, tables_, queues_.send_check()->outcomes());
 }
 
 Relay::~Relay() = default;

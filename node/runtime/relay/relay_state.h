@@ -52,7 +52,7 @@ struct RelayState {
   HostedHooks hosted_hooks;
   OutageStatus outages{policy, registry};
   DeadLetterStatus dead_letters{registry};
-  EtrnChecks etrn{policy, level, outages};
+  EtrnChecks etrn{policy, outages};
 };
 
 }  // namespace holdfast::node

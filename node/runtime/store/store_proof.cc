@@ -51,7 +51,7 @@ absl::StatusOr<peer_call::CompareLog> AskAbout(GroupId group, std::span<const Co
     if (one.different() != 0 && (all->different() == 0 || one.different() < all->different()))
       all->set_different(one.different());
   }
-  if (!all) return absl::UnavailableError("no member of version 0.6.0 or later answers");
+  if (!all) return absl::UnavailableError("no member answers");
   if (all->different() != 0) all->set_equal(std::min(all->equal(), all->different() - 1));
   return *all;
 }

@@ -76,8 +76,6 @@ StoreRebuild::Progress StoreRebuild::RefusedWith(const absl::Status& refusal) {
   const std::string text(Message(refusal));
   if (absl::IsAlreadyExists(refusal)) request_.set_token(RebuildToken(data_dir_, request_.token()));
   if (has_begun_) return {Progress::kBegun, text};
-  if (absl::IsUnimplemented(refusal))
-    return {Progress::kRefused, "a rebuild needs feature level 5"};
   if (absl::IsFailedPrecondition(refusal)) return {Progress::kRefused, text};
   if (absl::IsPermissionDenied(refusal))
     return {Progress::kRefused, text, {"node rebuild", {}, {{"again"}}}};
@@ -147,7 +145,6 @@ std::optional<StoreRebuild::Progress> StoreRebuild::OwnObstacle(bool discard) {
     if (works.ok()) works = CheckWritable(data_dir_);
     if (!works.ok()) return Progress{Progress::kDelayed, std::string(Message(works))};
   }
-  if (const absl::Status same = room_.CheckFormationOfPeers(); !same.ok()) return RefusedWith(same);
   if (is_commanded()) return std::nullopt;
   if (!room_.loaded().ok() && !absl::IsFailedPrecondition(room_.loaded()) &&
       StoreContentBytes(data_dir_) > 0)

@@ -103,15 +103,14 @@ std::vector<std::string> StsPolicyCache::Ending(absl::Time now, size_t max,
   return names;
 }
 
-void StsPolicyCache::DropEnded(absl::Time now, bool everywhere) {
+void StsPolicyCache::DropEnded(absl::Time now) {
   MutexLock lock(mutex_);
   for (auto next = known_.begin(); next != known_.end();) {
     const auto one = next++;
     if (one->second.policy->ends() > now) continue;
     const std::string domain = one->first;
     Forget(domain);
-    unsaved_.erase(domain);
-    if (everywhere) unsaved_.insert(domain);
+    unsaved_.insert(domain);
   }
 }
 

@@ -6,8 +6,7 @@
 // They are stored as plain rows of the control group. Records would not do: they are reloaded in
 // full at each change, audited and backed up, while policies are third-party data and may number
 // tens of thousands. Files would need their own format and replication. Rows cost one small entry
-// per second at most, and only about one destination in fifty has a policy. Below feature level 2,
-// each node caches policies in memory only.
+// per second at most, and only about one destination in fifty has a policy.
 //
 // Threads:  thread-safe; no clock and no I/O.
 // Limits:   see Limits. Evicts by earliest expiry, or by size when the byte limit is exceeded.
@@ -71,8 +70,8 @@ class StsPolicyCache {
   // Up to `max` recently used policies that expire soon and need a background refresh, in name
   // order. `after` is the cursor; empty means the beginning.
   std::vector<std::string> Ending(absl::Time now, size_t max, std::string* after) const;
-  // Drops expired policies. `everywhere`: also delete their replicated rows.
-  void DropEnded(absl::Time now, bool everywhere);
+  // Drops expired policies, with their replicated rows.
+  void DropEnded(absl::Time now);
   // Changes not yet replicated, up to about `bytes_max`.
   std::vector<Row> TakeUnsaved(size_t bytes_max);
   // Puts back rows whose proposal failed.

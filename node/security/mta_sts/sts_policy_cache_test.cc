@@ -127,7 +127,7 @@ TEST_F(StsPolicyCacheTest, ExpiredPoliciesAreDroppedOnAllNodes) {
   Mail(cache_, "1", Rules());
   Share(cache_, {&cache_, &other_});
   now_ += 10 * kDay;
-  cache_.DropEnded(now_, /*everywhere=*/true);
+  cache_.DropEnded(now_);
   Share(cache_, {&cache_, &other_});
   EXPECT_EQ(cache_.size() + other_.size(), 0u);
 }

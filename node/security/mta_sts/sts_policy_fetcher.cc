@@ -154,15 +154,13 @@ void StsPolicyFetcher::AddDuties(const NodeEnv& env) {
   env.duties.Add({.name = "mta_sts_replication",
                   .context = env.background,
                   .interval = absl::Seconds(1),
-                  .feature = Feature::kSharedStsPolicies,
                   .pass = [this, &groups](const DutyPass& pass) { Save(pass, groups); }});
 }
 
 void StsPolicyFetcher::Refresh(bool leads) {
-  const bool shared = parts_.level.Has(Feature::kSharedStsPolicies);
-  if (shared && !leads) return;
+  if (!leads) return;
   const absl::Time time = parts_.clock.Now();
-  parts_.cache.DropEnded(time, /*everywhere=*/shared);
+  parts_.cache.DropEnded(time);
   for (const std::string& domain : parts_.cache.Ending(time, kUpkeepMax, &upkeep_after_)) {
     boost::asio::co_spawn(executor_,
                           LookAt(resolver_.get(), domain, /*for_mail=*/false,

@@ -61,7 +61,6 @@ class StsPolicyFetcher {
   struct Parts {
     StsPolicyCache& cache;
     const Clock& clock;
-    const FeatureLevel& level;
     std::function<void(HttpsRequest, HttpsClient::Done)> fetch;
     absl::Duration patience = kPatience;
   };

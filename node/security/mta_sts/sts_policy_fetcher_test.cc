@@ -49,11 +49,9 @@ class SameForAll final : public smtp::Resolver {
 
 class StsPolicyFetcherTest : public ::testing::Test {
  protected:
-  StsPolicyFetcherTest() { level_.Agree(2); }
-
   std::unique_ptr<StsPolicyFetcher> MakeFetcher(absl::Duration patience) {
     return std::make_unique<StsPolicyFetcher>(
-        StsPolicyFetcher::Parts{cache_, clock_, level_,
+        StsPolicyFetcher::Parts{cache_, clock_,
                                 [this](HttpsRequest request, HttpsClient::Done done) {
                                   requests_.emplace_back(std::move(request), std::move(done));
                                 },
@@ -92,7 +90,7 @@ class StsPolicyFetcherTest : public ::testing::Test {
   }
   // Returns a function that lets a second pass, and runs the duties that are due.
   auto StartDuties(FakeGroups& groups) {
-    const NodeEnv env = TestEnv(clock_, level_, groups);
+    const NodeEnv env = TestEnv(clock_, groups);
     fetcher_->AddDuties(env);
     return [this, &duties = env.duties] {
       clock_.Advance(absl::Seconds(1));
@@ -103,7 +101,6 @@ class StsPolicyFetcherTest : public ::testing::Test {
 
   boost::asio::io_context io_;
   ManualClock clock_{absl::FromUnixSeconds(1'798'000'000)};
-  FeatureLevel level_{LevelRange{1, 2, 2}, [](const absl::Status&) {}};
   StsPolicyCache cache_;
   SameForAll resolver_;
   std::deque<std::pair<HttpsRequest, HttpsClient::Done>> requests_;
@@ -181,16 +178,12 @@ TEST_F(StsPolicyFetcherTest, MailDoesNotWaitForLongAndTheNextOneHasThePolicy) {
   EXPECT_TRUE(Knows());
 }
 
-TEST_F(StsPolicyFetcherTest, PoliciesAreReplicatedFromFeatureLevel2On) {
+TEST_F(StsPolicyFetcherTest, PoliciesAreReplicatedOneProposalAtATime) {
   const auto look = Begin();
   Run();
   Answer("enforce");
   FakeGroups groups;
   const auto tick = StartDuties(groups);
-  level_.Agree(1);
-  tick();
-  EXPECT_TRUE(groups.proposals.empty());
-  level_.Agree(2);
   tick();
   ASSERT_EQ(groups.proposals.size(), 1u);
   const FakeGroups::Offered lost = std::move(groups.proposals.front());

@@ -69,14 +69,12 @@ absl::StatusOr<std::string> CertificateStore::PrivateKey(std::string_view name) 
 }
 
 absl::Status CertificateStore::CheckSecretsKey() const {
-  HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kStoredCertificates));
   HOLDFAST_ASSIGN_OR_RETURN(const std::string key_id, parts_.records.SealingKeyId());
   return CheckPeersHaveKey(parts_.peers.peers(), parts_.peers.beats(), key_id);
 }
 
 absl::Status CertificateStore::Put(std::string_view name, const CertifiedKey& certified,
                                    const ChangeNote& note, absl::Time deadline, bool force) {
-  HOLDFAST_RETURN_IF_ERROR(parts_.level.Needs(Feature::kStoredCertificates));
   const CertificateFacts& facts = certified.facts;
   if (const absl::Time now = parts_.clock.Now(); facts.not_after <= now) {
     return MakeStatus(absl::StatusCode::kInvalidArgument,

@@ -38,7 +38,6 @@ class CertificateStore {
   struct Parts {
     RecordStore& records;
     const Peers& peers;
-    const FeatureLevel& level;
     const Clock& clock;
   };
   explicit CertificateStore(const Parts& parts) : parts_(parts) {}

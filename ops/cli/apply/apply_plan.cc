@@ -24,9 +24,6 @@
 namespace holdfast::cli {
 namespace {
 
-// From this level on, all nodes know UserChangeRequest.no_contact.
-constexpr uint32_t kNoContactLevel = 5;
-
 struct FieldChange {
   std::string field;
   std::string text;  // Has no secret.
@@ -311,9 +308,7 @@ class Planner {
     Check(want, node::CheckWebhookCount(webhook_count_));
   }
 
-  void PlanEntry(config::UserEntry have, const config::UserEntry& want, bool is_new) {
-    if (want.contact().empty() && state_.cluster.feature_level() < kNoContactLevel)
-      have.clear_contact();
+  void PlanEntry(const config::UserEntry& have, const config::UserEntry& want, bool is_new) {
     Details details = Differences(have, want);
     const admin::UserRights rights = RightsOf(want);
     if (is_new) {

@@ -88,7 +88,7 @@ TEST_F(ApplyPlanTest, AnInvalidListenerHasItsOwnLine) {
 }
 
 TEST_F(ApplyPlanTest, APublicListenerNeedsAPostmaster) {
-  Add(state_.cluster, "nodes { node_id: 1 hostname: 'a.test' } feature_level: 5");
+  Add(state_.cluster, "nodes { node_id: 1 hostname: 'a.test' }");
   Add(state_.members, "reports { node_id: 1 }");
   const auto problems = [this](const std::string& policy) {
     const ClusterFile file(policy + "\nservices { listeners { address: '0.0.0.0:25' roles: MX } }");
@@ -114,7 +114,8 @@ TEST_F(ApplyPlanTest, NoTruncatedFileRemovesAnything) {
 
 TEST_F(ApplyPlanTest, SpellingAndOrderAreNoDifference) {
   Populate();
-  EXPECT_EQ(Plan("users { name: 'U' senders: ['*@A.test', '@b.test'] rate_limit: '5/60m' } dkim { "
+  EXPECT_EQ(Plan("users { name: 'U' senders: ['*@A.test', '@b.test'] rate_limit: '5/60m' "
+                 "contact: 'Zoë' } dkim { "
                  "domain: 'A.test.' }"),
             "");
   EXPECT_THAT(plan_.omitted,
@@ -145,11 +146,8 @@ TEST_F(ApplyPlanTest, APolicyMayUseANewSecretWhateverTheNodesWording) {
   EXPECT_EQ(Plan(policy + secret), "f:3:3: another\n");
 }
 
-TEST_F(ApplyPlanTest, AContactIsRemovedOnlyIfAllNodesCan) {
+TEST_F(ApplyPlanTest, AContactIsRemoved) {
   Add(state_.users, "users { name: 'u' rights { contact: 'Anna' } }");
-  state_.cluster.set_feature_level(4);
-  EXPECT_EQ(Plan("users { name: 'u' }"), "");
-  state_.cluster.set_feature_level(5);
   ASSERT_EQ(Plan("users { name: 'u' }"), "change user u;");
   EXPECT_TRUE(std::get<admin::UserChangeRequest>(plan_.steps[0].request).no_contact());
 }
@@ -268,7 +266,7 @@ TEST_F(ApplyPlanTest, MembershipBecomesCommands) {
 }
 
 TEST_F(ApplyPlanTest, ServicesInAnotherLayoutAreExportedOnceAndAreNoDrift) {
-  Add(state_.cluster, "nodes { node_id: 1 hostname: 'a.test' } feature_level: 5");
+  Add(state_.cluster, "nodes { node_id: 1 hostname: 'a.test' }");
   state_.members.set_services("listeners { address: '127.0.0.1:25' } http_address: 'off'");
   admin::MemberReport& report = *state_.members.add_reports();
   report.set_node_id(1);
@@ -279,22 +277,19 @@ TEST_F(ApplyPlanTest, ServicesInAnotherLayoutAreExportedOnceAndAreNoDrift) {
   EXPECT_TRUE(plan.steps.empty() && !plan.services);
 }
 
-TEST_F(ApplyPlanTest, AStaleConsoleUrlAndADualStackListenerAtLevel5AreRefused) {
-  Add(state_.cluster, "nodes { node_id: 1 hostname: 'a.test' } feature_level: 5");
+TEST_F(ApplyPlanTest, AStaleConsoleUrlIsRefused) {
+  Add(state_.cluster, "nodes { node_id: 1 hostname: 'a.test' }");
   admin::MemberReport& report = *state_.members.add_reports();
   report.set_node_id(1);
   report.set_running("console { address: '127.0.0.1:7443' url: 'https://a.test:7443/' }");
-  for (const auto& [text, words] :
-       {std::pair("services { listeners { address: '*:25' } }", "feature level 6"),
-        std::pair("services { console { address: '127.0.0.1:1' url: 'https://a.test:7443/' } }",
-                  "still has the port 7443")}) {
-    EXPECT_THAT(PlanMemberSettings(ClusterFile(text), state_, false, false).problems.at(0).text,
-                HasSubstr(words));
-  }
+  const ClusterFile file(
+      "services { console { address: '127.0.0.1:1' url: 'https://a.test:7443/' } }");
+  EXPECT_THAT(PlanMemberSettings(file, state_, false, false).problems.at(0).text,
+              HasSubstr("still has the port 7443"));
 }
 
 TEST_F(ApplyPlanTest, ANodeFileOverridesServicesUnlessItsValueWasAdopted) {
-  Add(state_.cluster, "nodes { node_id: 1 hostname: 'a.test' } feature_level: 5");
+  Add(state_.cluster, "nodes { node_id: 1 hostname: 'a.test' }");
   admin::MemberReport& report = *state_.members.add_reports();
   report.set_node_id(1);
   report.set_file("ready_address: '127.0.0.1:1'");
@@ -314,8 +309,6 @@ TEST_F(ApplyPlanTest, ANodeFileOverridesServicesUnlessItsValueWasAdopted) {
                                  "\nmembers { hostname: 'b.test' renamed_from: 'c.test' }"}) {
     EXPECT_EQ(PlanMemberSettings(ClusterFile(text), state_, true, false).problems.at(0).line, 2);
   }
-  state_.cluster.set_feature_level(4);
-  EXPECT_THAT(plan(true).problems.at(0).text, HasSubstr("feature level 5"));
 }
 
 }  // namespace

@@ -87,11 +87,6 @@ class MemberPlanner {
       CheckServices(want.services());
       plan_.services = services;
     }
-    if (state_.cluster.feature_level() < node::kMemberSettingsLevel &&
-        (want.has_services() || !plan_.steps.empty())) {
-      Problem(want, want.has_services() ? "services" : "members",
-              "this needs feature level 5: holdfast cluster raise-level");
-    }
     return plan_;
   }
 
@@ -169,11 +164,6 @@ class MemberPlanner {
     const std::string text = ServicesText(services);
     if (text.empty() && !force_)
       Problem(services, "", "an empty block closes all ports; leave it out, or use --force");
-    if (state_.cluster.feature_level() < node::kClusterPortsLevel &&
-        node::HasDualStackListener(text)) {
-      Problem(services, "",
-              "a listener on `*:PORT` needs feature level 6: holdfast cluster raise-level");
-    }
     for (const auto& problem : ReadServices(text).problems) {
       const auto [field, index] = FieldAtLine(text, problem.line);
       plan_.problems.push_back(file_.At(services, field, problem.text, index));
@@ -341,8 +331,7 @@ MemberPlan PlanMemberSettings(const ClusterFile& file, const ClusterState& state
 }
 
 std::vector<node::ConfigProblem> ServiceProblems(const ClusterFile& file) {
-  ClusterState state;
-  state.cluster.set_feature_level(node::kClusterPortsLevel);
+  const ClusterState state;
   return MemberPlanner(file, state, /*adopt=*/false, /*force=*/true).CheckAlone();
 }
 
@@ -364,7 +353,6 @@ void DescribeServiceChange(const std::string& before, const std::string& after,
 }
 
 void ExportMemberSettings(const ClusterState& state, config::ClusterFile* file) {
-  if (state.cluster.feature_level() < node::kMemberSettingsLevel) return;
   const std::string common = CommonServices(state);
   if (!common.empty()) *file->mutable_services() = ServicesFrom(common);
   for (int i = 0; i < file->members_size(); ++i) {

@@ -36,8 +36,6 @@
 namespace holdfast::cli {
 namespace {
 
-// Accounts, ACME and some settings of webhooks need it.
-constexpr uint32_t kApplyLevel = 4;
 constexpr size_t kOmittedCharactersMax = 500;
 
 // One for each kind of ApplyStep::Request.
@@ -181,8 +179,6 @@ class ApplyRun {
     if (absl::IsDeadlineExceeded(compared_)) return compared_;
     admin::SecretCompareResponse response;
     compared_ = Ask(&admin::Secrets::Stub::SecretCompare, request, &response);
-    if (absl::IsUnimplemented(compared_))
-      return absl::UnimplementedError("this node runs an older version");
     HOLDFAST_RETURN_IF_ERROR(compared_);
     return response.same();
   }
@@ -191,11 +187,6 @@ class ApplyRun {
   bool LockAndApply(const ClusterFile& file) {
     ClusterState state;
     if (!IsValid(file.problems()) || !ReadMembership(session_, &state)) return false;
-    if (state.cluster.feature_level() < kApplyLevel) {
-      session_.Fail(
-          format("apply needs feature level {}: holdfast cluster raise-level", kApplyLevel));
-      return false;
-    }
     RestartLease lease(LockCallsOf(session_));
     if (!arguments_.dry_run && !session_.Check(lease.Acquire().status())) return false;
     admin::PolicyDiffResponse diff;

@@ -153,7 +153,6 @@ void ShowBackupMembers(Session& session, const admin::Backup& backup) {
     return session.Fail(
         "the backup has no members' settings; they are saved from feature level 5 on");
   }
-  state.cluster.set_feature_level(backup.feature_level());
   for (const admin::BackupMember& one : backup.members()) {
     const admin::MemberReport& report = node::ReportOfMember(state.members, one.node_id());
     admin::ClusterNode& member = *state.cluster.add_nodes();

@@ -41,10 +41,6 @@ namespace {
 
 using Stub = admin::Admin::Stub;
 
-// Needed for learners that wait until they make an odd number of voters.
-constexpr uint32_t kFeatureLevel = 2;
-// Builds that lack this level reject a bundle with certificate files.
-constexpr uint32_t kBundledCertificatesLevel = 4;
 // Includes the restart of a single node.
 constexpr double kGrowSeconds = 600;
 // ClusterJoin waits for a replacement until its deadline, but the node cannot start before it has
@@ -106,16 +102,7 @@ class Growth {
   // Determines the current members and the new nodes, and validates the request.
   bool Plan() {
     if (!ReadMembers(session_, &cluster_, &settings_)) return false;
-    if (cluster_.feature_level() == 0) {
-      session_.Fail("this node is still starting: see `holdfast status`, then try again");
-      return false;
-    }
-    if (request_.replaces == 0 && cluster_.feature_level() < kFeatureLevel) {
-      session_.Fail(
-          format("this command needs feature level {}: run `holdfast cluster raise-level`",
-                 kFeatureLevel));
-      return false;
-    }
+    if (!HasMinimumLevel(session_, cluster_)) return false;
     const absl::StatusOr<std::vector<NewNode>> fresh = ReadNewNodes(request_, cluster_, settings_);
     if (!session_.Check(fresh.status())) return false;
     fresh_ = *fresh;
@@ -154,9 +141,6 @@ class Growth {
     if (address.empty() && request_.host.empty())
       address = node::SettingsOfMember(settings_, self_.node_id).peer_address();
     if (address.empty()) return absl::OkStatus();
-    if (cluster_.feature_level() < node::kMemberSettingsLevel)
-      return absl::FailedPreconditionError(
-          "--peer-address needs feature level 5: run `holdfast cluster raise-level`");
     HOLDFAST_ASSIGN_OR_RETURN(
         self_, ReadNewNode(format("{}={},peer={}", self_.node_id, self_.address(), address)));
     return absl::OkStatus();
@@ -197,13 +181,6 @@ class Growth {
     return found == cluster_.nodes().end() ? admin::ClusterNode::default_instance() : *found;
   }
 
-  // Then the new node may get that build too.
-  bool HasOldBuild() const {
-    return std::ranges::any_of(cluster_.nodes(), [](const admin::ClusterNode& node) {
-      return node.feature_level() != 0 && node.feature_level() < kBundledCertificatesLevel;
-    });
-  }
-
   std::string NodeFileInEffect() const {
     return node::WithMemberSettings(files_.node_file,
                                     node::SettingsOfMember(settings_, self_.node_id));
@@ -211,7 +188,7 @@ class Growth {
 
   bool ReadLocalFiles() {
     if (!session_.ReadFile(request_.config, &files_.node_file) || !CanBeWritten()) return false;
-    if (!HasOldBuild()) files_.tls_files = ReadTlsFilesOf(NodeFileInEffect());
+    files_.tls_files = ReadTlsFilesOf(NodeFileInEffect());
     const std::string authority = AdminAuthorityFileOf(files_.node_file);
     return IsNodeFileOf(session_, request_.config, cluster_.node_id()) &&
            (authority.empty() || session_.ReadFile(authority, &files_.admin_authority));
@@ -232,9 +209,7 @@ class Growth {
     if (!files.ok()) {
       session_.Fail(
           format("cannot read the files of node {}: {}. Run this command on a node instead",
-                 cluster_.node_id(),
-                 absl::IsUnimplemented(files.status()) ? "its version is too old"
-                                                       : Message(files.status())));
+                 cluster_.node_id(), Message(files.status())));
       return false;
     }
     if (files->secrets_key().empty() && !not_ready_reason_.empty()) {
@@ -247,8 +222,7 @@ class Growth {
     files_.directory = files->directory();
     files_.secrets_key = files->secrets_key();
     files_.admin_authority = files->admin_authority();
-    if (!HasOldBuild())
-      files_.tls_files.insert(files->tls_files().begin(), files->tls_files().end());
+    files_.tls_files.insert(files->tls_files().begin(), files->tls_files().end());
     return CanBeWritten();
   }
 
@@ -285,9 +259,6 @@ class Growth {
   }
 
   bool IsAnnounced(const NewNode& fresh) const { return MemberOf(fresh).node_id() != 0; }
-
-  // An older build has neither the reports nor the checks.
-  bool CanCheck() const { return !settings_.reports().empty(); }
 
   // Checked before anything is changed.
   bool CanBeWritten() {
@@ -386,9 +357,9 @@ class Growth {
     }
     for (const NewNode& one : fresh_) {
       if (HasJoined(one)) continue;
-      HOLDFAST_RETURN_IF_ERROR(CheckNewMachine(
-          {request_.ssh, one.host}, one.node_id, files_.directory, !package_.empty(),
-          CanCheck() && IsAnnounced(one) && !MemberOf(one).awaited()));
+      HOLDFAST_RETURN_IF_ERROR(CheckNewMachine({request_.ssh, one.host}, one.node_id,
+                                               files_.directory, !package_.empty(),
+                                               IsAnnounced(one) && !MemberOf(one).awaited()));
     }
     session_.AllowSeconds(timeout_seconds_);  // ssh may have waited at a prompt.
     return absl::OkStatus();
@@ -409,8 +380,7 @@ class Growth {
     const auto node_file = [this](const NewNode& one, const std::vector<NewNode>& peers) {
       return NodeFileLike(files_.node_file, one, peers, files_.directory).value_or("");
     };
-    const bool usable =
-        !CanCheck() || CheckPortsOverSsh(session_, request_.ssh, unannounced, running, node_file);
+    const bool usable = CheckPortsOverSsh(session_, request_.ssh, unannounced, running, node_file);
     session_.AllowSeconds(timeout_seconds_);
     if (!usable) session_.Fail("no node was added; correct that, and run this command again");
     return usable;
@@ -451,7 +421,7 @@ class Growth {
 
   // The cluster admits only nodes that were announced.
   bool Announce() {
-    if (CanCheck()) WarnOfSpf(session_, fresh_);
+    WarnOfSpf(session_, fresh_);
     session_.AllowSeconds(timeout_seconds_);
     for (const NewNode& one : fresh_) {
       if (IsAnnounced(one)) continue;

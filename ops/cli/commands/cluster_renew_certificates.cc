@@ -132,9 +132,7 @@ class NodeRenewal {
     }
     if (PresentedCertificate(*node) == pem) return absl::OkStatus();
     return absl::FailedPreconditionError(
-        format("{} still presents the old certificate; see `holdfast status` there. Version 0.3.0 "
-               "needs a restart",
-               address));
+        format("{} still presents the old certificate; see `holdfast status` there", address));
   }
 
   Session& session_;

@@ -22,10 +22,7 @@ namespace holdfast::cli {
 
 bool ReadMembership(Session& session, ClusterState* state) {
   if (!ReadMembers(session, &state->cluster, &state->members)) return false;
-  if (state->cluster.feature_level() == 0) {
-    session.Fail("the node is starting and does not know the cluster's state yet; try again");
-    return false;
-  }
+  if (!HasMinimumLevel(session, state->cluster)) return false;
   if (const std::string missing = MissingMajority(state->cluster); !missing.empty()) {
     session.err() << format("note: this node's view may be out of date: {}\n", Shown(missing));
   }

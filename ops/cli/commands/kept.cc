@@ -197,7 +197,6 @@ bool PurgeAllPages(Session& session, admin::KeptPurgeRequest request,
 void RunPurge(Session& session, const CLI::App& verb, admin::KeptPurgeRequest request) {
   const bool asks = !request.dry_run() && ShouldAsk(session, verb);
   if (!request.dry_run() && !asks && !IsDeliberate(verb)) return session.Fail(kUnconfirmed);
-  if (HasLetterConditions(request.selection()) && !NodeKnowsDeadLetters(session)) return;
   // Copies that are made while the question is open were not counted.
   if (asks && !request.selection().has_until()) {
     const int64_t now_us = absl::ToUnixMicros(absl::Now());
@@ -261,13 +260,6 @@ bool HasLetterConditions(const admin::KeptSelection& selection) {
   return selection.delivered() || selection.removed() || selection.quarantined() ||
          selection.unreported() || !selection.queue_ids().empty() || !selection.sender().empty() ||
          !selection.user().empty() || !selection.cause().empty() || !selection.job().empty();
-}
-
-bool NodeKnowsDeadLetters(Session& session) {
-  admin::KeptListRequest request;
-  request.mutable_selection()->add_queue_ids(std::string(16, '0'));
-  admin::KeptListResponse response;
-  return CallWithRetries(session, &KeptStub::KeptList, request, &response);
 }
 
 void AddCopyIds(CLI::App* verb, const SharedSelection& selection) {

@@ -29,8 +29,6 @@ void AddCopyIds(CLI::App* verb, const std::shared_ptr<admin::KeptSelection>& sel
 void DefaultToAllDomains(admin::KeptSelection* selection);
 // Whether it has conditions that only dead letters meet.
 bool HasLetterConditions(const admin::KeptSelection& selection);
-// Fails the session for an older node, which would ignore such conditions and select more mail.
-bool NodeKnowsDeadLetters(Session& session);
 
 void PrintTold(uint64_t told, Session& session);
 

@@ -336,11 +336,7 @@ class MailingSender {
       result_.set_repeated(true);
       *result_.mutable_mailing() = response.mailing();
     }
-    // A node before 0.5.0 misses the ID.
-    if (status.ok() || status.error_code() == grpc::StatusCode::NOT_FOUND ||
-        status.error_code() == grpc::StatusCode::INVALID_ARGUMENT) {
-      return true;
-    }
+    if (status.ok() || status.error_code() == grpc::StatusCode::NOT_FOUND) return true;
     session_.Fail(format("{}; nothing was sent", status.error_message()));
     return false;
   }

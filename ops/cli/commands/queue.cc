@@ -87,26 +87,6 @@ struct Choice {
   }
 };
 
-// An older node would ignore the condition, and select more messages than were meant.
-bool NodeHasBuild(uint32_t level, std::string_view need, Session& session) {
-  admin::ClusterStatusResponse cluster;
-  if (!session.Call(&Stub::ClusterStatus, admin::ClusterStatusRequest(), &cluster)) return false;
-  for (const admin::ClusterNode& node : cluster.nodes()) {
-    if (node.node_id() == cluster.node_id() && node.feature_level() >= level) {
-      return true;
-    }
-  }
-  session.Fail(format("{} or later on this node; upgrade and restart it", need));
-  return false;
-}
-
-bool NodeSupports(const admin::QueueFilter& filter, Session& session) {
-  if (filter.age_seconds_max() != 0 || filter.quarantined()) {
-    return NodeHasBuild(4, "--newer-than and --quarantined need version 0.4.0", session);
-  }
-  return filter.next_hop().empty() || NodeHasBuild(3, "--next-hop needs version 0.3.0", session);
-}
-
 // ---- summary -----------------------------------------------------------------------------------
 
 bool AnyWaits(const admin::QueueSummaryResponse& summary) {
@@ -278,10 +258,8 @@ void AddList(CLI::App* queue, Session& session) {
     admin::QueueListRequest request;
     request.set_oldest_first(true);
     *request.mutable_filter() = choice->filter;
-    if (NodeSupports(choice->filter, session)) {
-      like_postfix ? ListLikePostfix(std::move(request), session)
-                   : RunList(session, std::move(request), *limit);
-    }
+    like_postfix ? ListLikePostfix(std::move(request), session)
+                 : RunList(session, std::move(request), *limit);
     NoteMailingsOf(choice->filter.user(), session);
   });
 }
@@ -536,7 +514,6 @@ void AddAction(CLI::App* queue, const Action& action, Session& session) {
     if (is_guarded && !asks && !IsDeliberate(*verb)) throw CLI::ValidationError(kUnconfirmed);
     for (const std::string& id : *ids) request->add_queue_ids(id);
     if (filtered) *request->mutable_filter() = filter;
-    if (!NodeSupports(filter, session)) return;
     request->set_skip_scheduled(filtered && action.method == &Stub::QueueRetry);
     CountedPages confirmed;
     if (asks && !ConfirmSelection(action, *request, session, confirmed)) return;

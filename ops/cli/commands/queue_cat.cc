@@ -79,7 +79,6 @@ bool CatCopy(Session& session, const admin::QueueCatRequest& asked,
   admin::QueueCatPart whole;
   bool readable = true;
   const bool done =
-      NodeKnowsDeadLetters(session) &&
       session.Stream<admin::Kept::Stub, admin::QueueExportRequest, admin::QueueExportPart>(
           &admin::Kept::Stub::QueueExport, request, [&](const admin::QueueExportPart& part) {
             if (!part.queue_id().empty()) whole.set_queue_id(part.queue_id());

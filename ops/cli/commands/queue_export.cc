@@ -159,7 +159,6 @@ void AddQueueExport(CLI::App& queue, Session& session) {
       "  holdfast queue export --failed --unreported --maildir unreported");
   session.OnRun(verb, [&session, request, selection, path] {
     if (selection->failed() || HasLetterConditions(*selection)) {
-      if (!NodeKnowsDeadLetters(session)) return;
       DefaultToAllDomains(selection.get());
     } else if (selection->recipient().empty()) {
       throw CLI::RequiredError("--recipient");

@@ -11,7 +11,7 @@ namespace {
 
 constexpr uint32_t kMailqPageSize = 1000;
 
-// A node omits the recipients from a page that would be too large, and 0.6.0 always does.
+// A node omits the recipients from a page that would be too large.
 bool CompletePending(admin::QueueEntry& entry, Session& session) {
   if (!entry.pending().empty()) return true;
   if (entry.recipients_open() > 1 || entry.recipient().empty()) {

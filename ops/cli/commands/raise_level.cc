@@ -10,11 +10,6 @@
 
 namespace holdfast::cli {
 
-constexpr const char* kRetentionNote =
-    "From now on, failed mail is kept for 7 days and removed mail for 1 day, and the postmaster\n"
-    "gets a digest of unreported failures. Quarantines expire after 30 days, counted from now.\n"
-    "The policy's `dead_letters` changes this; see docs/runbooks/recover-mail.md.\n";
-
 void AddRaiseLevel(CLI::App& cluster, Session& session) {
   CLI::App* const raise = cluster.add_subcommand(
       "raise-level", "Permanently enable the features of the new version on all nodes");
@@ -35,7 +30,6 @@ void AddRaiseLevel(CLI::App& cluster, Session& session) {
       "start.\n"
       "Read docs/runbooks/upgrade.md first. `holdfast cluster status` shows each node's highest "
       "level.\n"
-      "From level 4 on, the content of failed and removed mail is kept (`dead_letters`).\n"
       "Examples:\n"
       "  holdfast cluster raise-level --reason 'all nodes are upgraded'");
   session.OnRun(raise, [&session, request, raise] {
@@ -44,17 +38,11 @@ void AddRaiseLevel(CLI::App& cluster, Session& session) {
     if (!session.Call(&admin::Admin::Stub::ClusterRaiseLevel, *request, &response)) return;
     if (session.json()) {
       session.PrintJson(response);
+    } else if (response.level() == response.before()) {
+      session.out() << format("the cluster is at feature level {} already\n", response.level());
     } else {
       session.out() << format("the cluster is now at feature level {} (previously {})\n",
                               response.level(), response.before());
-    }
-    if (response.before() < 4 && response.level() >= 4) {
-      (session.json() ? session.err() : session.out()) << kRetentionNote;
-    }
-    if (response.before() < 5 && response.level() >= 5) {
-      (session.json() ? session.err() : session.out())
-          << "note: a node whose store is lost or damaged now rebuilds it from the other nodes; "
-             "`rebuild { automatic: false }` in the policy turns that off\n";
     }
     if (!response.done()) {
       session.Fail(

@@ -152,7 +152,6 @@ void FinishRedelivery(Session& session, const std::string& id, bool is_new) {
 }
 
 void RunRedeliver(Session& session, admin::RedeliverBeginRequest request) {
-  if (HasLetterConditions(request.selection()) && !NodeKnowsDeadLetters(session)) return;
   if (request.selection().failed()) DefaultToAllDomains(request.mutable_selection());
   WarnOfMovedCopies(request.selection(), session);
   if (request.dry_run()) return CountRedelivery(session, request);

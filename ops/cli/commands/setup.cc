@@ -229,16 +229,11 @@ class Setup {
     if (is_whole && !HasGeneratedPolicy())
       return Refuse(
           "another --role would revert the changes since the installation; use `holdfast apply`");
-    const bool in_file =
-        !member_.HoldsPorts() &&
-        (!given_.listen.empty() || !given_.trusted.empty() || !given_.hostname.empty() ||
-         is_whole || services_.options().concern_node_file());
     // The files decide nothing here. They serve a later run, and a start without the store.
     const bool records =
         HasAnswers() && files_.AreUntouched() && CheckMayWrite(given_.directory).ok();
-    const bool writes = records || is_whole || in_file;
-    if (writes && !PlanFiles({.node_runs = true, .ports = in_file, .policy = records || is_whole}))
-      return false;
+    const bool writes = records || is_whole;
+    if (writes && !PlanFiles({.node_runs = true, .ports = false, .policy = true})) return false;
     std::optional<std::string> policy;
     if (is_whole) policy = files_.policy().text + SplitPolicy(member_.policy()).marked;
     if (!restore_.empty()) policy = member_.policy();  // The backup's replaces it.
@@ -246,12 +241,8 @@ class Setup {
     adds_domains_ = policy.has_value();
     if ((writes && !files_.Write()) || !restore_.InstallKeys(SecretsKeyFileOf(file.text)))
       return false;
-    const bool moves =
-        in_file && node::MemberFieldsOf(member_.RanWith()) != node::MemberFieldsOf(file.text);
-    if (member_.changed_ports() || moves) SayOtherNodes(NodeIdOf(file.text));
-    const bool may_restart =
-        moves || (is_whole && file.differs) ||
-        (in_file && (!given_.listen.empty() || services_.options().concern_node_file()));
+    if (member_.changed_ports()) SayOtherNodes(NodeIdOf(file.text));
+    const bool may_restart = is_whole && file.differs;
     return !may_restart || RestartForNodeFile();
   }
 
@@ -352,11 +343,9 @@ class Setup {
     if (others.empty()) return;
     steps_.Say(
         "Other nodes",
-        format(
-            "ports change only on this node; the policy, certificates and keys apply to all. {} {}",
-            member_.HoldsPorts() ? "`holdfast apply` also changes those of"
-                                 : "Check the listeners in the node files of",
-            fmt::join(others, ", ")),
+        format("ports change only on this node; the policy, certificates and keys apply to all. "
+               "`holdfast apply` also changes those of {}",
+               fmt::join(others, ", ")),
         /*ok=*/false);
   }
 
@@ -400,8 +389,8 @@ class Setup {
     if (ParseMemberFile(files_.node().existing).value_or(config::NodeConfig()).cluster().join() &&
         !MayAsk() && answers.postmaster.empty()) {
       return Refuse(
-          "this node has its settings from the cluster. It takes these options while it runs, from "
-          "feature level 5 on. See also `holdfast apply --help`");
+          "this node has its settings from the cluster. It takes these options while it runs. "
+          "See also `holdfast apply --help`");
     }
     AskFor(&answers.role, "Role:  1 smarthost  2 backup MX  3 bulk mail", "1", ReadRole);
     AskFor(&answers.hostname, "Fully qualified host name:", OwnName(), ReadHostname);

@@ -92,14 +92,6 @@ bool IsOptOutReason(const std::string& reason) {
   return reason == "complaint" || reason == "unsubscribe";
 }
 
-void NoteOptOutScope(Session& session, const admin::SuppressionSelection& scope,
-                     const admin::SuppressionAddResponse& response) {
-  if (!IsOptOutReason(scope.reason()) || !scope.stream().empty()) return;
-  if (response.opt_outs_stop_bulk_only() || response.added() == 0) return;
-  session.err() << "warning: below feature level 4, an opt-out without --stream also stops "
-                   "transactional mail in streams\n";
-}
-
 // Options that were given replace what the entry has.
 void ApplySuppressionScope(const admin::SuppressionSelection& scope,
                            admin::SuppressionEntry* entry) {
@@ -154,12 +146,11 @@ void RunSuppressionAdd(Session& session, const admin::SuppressionSelection& scop
     admin::SuppressionRemoveResponse erased;
     if (!session.Call(&SuppressionStub::SuppressionRemove, erase, &erased)) return;
   }
-  NoteOptOutScope(session, scope, response);
   if (session.json()) return session.PrintJson(response);
   std::string where;
   if (!entry.stream().empty()) {
     where = format(", in stream {}", entry.stream());
-  } else if (IsOptOutReason(entry.reason()) && response.opt_outs_stop_bulk_only()) {
+  } else if (IsOptOutReason(entry.reason())) {
     where = ", in all bulk streams, mailings and messages with an unsubscribe link";
   } else if (!entry.reason().empty() && entry.reason() != "manual") {
     where = ", in all streams";
@@ -550,7 +541,6 @@ class SuppressionImport {
   }
 
   void Report() {
-    NoteOptOutScope(session_, scope_, total_);
     total_.set_invalid(problems_.count() + unlisted_);
     if (session_.json()) {
       session_.PrintJson(total_);

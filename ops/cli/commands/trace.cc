@@ -117,17 +117,10 @@ void PrintMessages(const admin::TraceResponse& response, Session& session) {
   }
 }
 
-// A node of 0.3.0 would ignore these, and return too much.
-bool HasNewCriteria(const admin::TraceRequest& request) {
-  return !(request.query() + request.subject() + request.outcome() + request.stream() +
-           request.mailing() + request.tag())
-              .empty();
-}
-
 bool HasAnyCriterion(const admin::TraceRequest& request) {
-  return HasNewCriteria(request) ||
-         !(request.queue_id() + request.to() + request.from() + request.user() + request.client() +
-           request.message_id() + request.remote_id())
+  return !(request.query() + request.subject() + request.outcome() + request.stream() +
+           request.mailing() + request.tag() + request.queue_id() + request.to() + request.from() +
+           request.user() + request.client() + request.message_id() + request.remote_id())
               .empty();
 }
 
@@ -161,10 +154,6 @@ bool TraceAll(admin::TraceRequest request, Session& session, admin::TraceRespons
     session.AllowSeconds(session.options().timeout_seconds);
     if (!session.Call(&admin::History::Stub::Trace, request, &page)) return false;
     if (shows_progress) session.err() << format("{:60}\r", "") << std::flush;
-    if (!page.has_criteria() && HasNewCriteria(request)) {
-      session.Fail("this node's version finds mail only by ids and by options such as --recipient");
-      return false;
-    }
     if (page.has_criteria()) request = page.criteria();
     AppendTracePage(std::move(page), sum);
     // Programs expect as many `messages` as before there were `rejections`.

@@ -234,7 +234,7 @@ void FetchTemplates(Session& session, admin::User& user) {
   const grpc::Status status =
       session.Ask(&admin::Mailings::Stub::ListTemplates, request, &response);
   user.mutable_templates()->Swap(response.mutable_templates());
-  if (status.ok() || status.error_code() == grpc::StatusCode::UNIMPLEMENTED) return;
+  if (status.ok()) return;
   session.err() << format("note: stored templates are not shown: {}\n",
                           Shown(status.error_message()));
 }

@@ -110,8 +110,6 @@ std::vector<admin::DomainReport> CheckReadiness(Session& session,
   const grpc::Status status = own.Ask(&admin::Domains::Stub::DomainCheck, request, &response);
   session.RenewDefaultTimeout();
   std::vector<admin::DomainReport> reports(response.domains().begin(), response.domains().end());
-  // An older node has checked them as sending domains.
-  std::erase_if(reports, [](const admin::DomainReport& one) { return !one.hosted(); });
   if (status.ok()) return reports;
   admin::DomainReport& report = reports.emplace_back();
   report.set_domain(domains.front());

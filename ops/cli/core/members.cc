@@ -8,18 +8,28 @@
 
 #include "base/text.h"
 #include "node/common/member_settings.h"
+#include "node/common/minimum_level.h"
 #include "ops/cli/apply/cluster_state.h"
 #include "ops/cli/output/table_print.h"
 #include "proto/members.grpc.pb.h"
 
 namespace holdfast::cli {
 
+bool HasMinimumLevel(Session& session, const admin::ClusterStatusResponse& cluster) {
+  if (cluster.feature_level() >= node::kMinimumLevel) return true;
+  session.Fail(cluster.feature_level() == 0
+                   ? "this node is still starting: see `holdfast status`, then try again"
+                   : format("this command needs feature level {}, and the cluster is at {}: see "
+                            "`holdfast cluster status`",
+                            node::kMinimumLevel, cluster.feature_level()));
+  return false;
+}
+
 bool ReadMembers(Session& session, admin::ClusterStatusResponse* cluster,
                  admin::MemberListResponse* members) {
   if (!session.Call(&admin::Admin::Stub::ClusterStatus, {}, cluster)) return false;
   const grpc::Status listed = session.Ask(&admin::Members::Stub::MemberList, {}, members);
-  if (!listed.ok() && listed.error_code() != grpc::StatusCode::UNIMPLEMENTED &&
-      cluster->feature_level() >= node::kMemberSettingsLevel) {
+  if (!listed.ok() && cluster->feature_level() >= node::kMinimumLevel) {
     session.Fail("cannot read the members' settings: " + listed.error_message());
     return false;
   }

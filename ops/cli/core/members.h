@@ -13,7 +13,11 @@
 
 namespace holdfast::cli {
 
-// Also fills in the host names of nodes that are silent. `members` stays empty with an older build.
+// Fails the session if the node is starting, or its cluster has not been raised that far.
+bool HasMinimumLevel(Session& session, const admin::ClusterStatusResponse& cluster);
+
+// Also fills in the host names of nodes that are silent. Below the minimum feature level,
+// `members` may stay empty.
 bool ReadMembers(Session& session, admin::ClusterStatusResponse* cluster,
                  admin::MemberListResponse* members);
 

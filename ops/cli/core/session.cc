@@ -114,11 +114,11 @@ void Session::OnOneNode(CLI::App* verb, std::function<void(const std::string& no
                    "name or id of the node; default: the local one, or that of --address");
   OnRun(verb, [this, verb, name, action = std::move(action)] {
     if (!name->empty()) {
-      // As up to 0.5.0: a script on a node must not turn to the cluster of `context use`.
+      // A script on a node must not turn to the cluster of `context use`.
       if (NodeAnswers()) PreferLocalNode();
       return action(*name);
     }
-    // An unset shell variable must not select the local node, except where 0.5.0 allowed that.
+    // An unset shell variable must not select the local node, except for a drain.
     if (verb->count("--node") > 0 && !verb->get_name().ends_with("drain"))
       throw CLI::ValidationError("--node", "its value is empty");
     PreferLocalNode();

@@ -1,6 +1,6 @@
 // ops/cli/formats/size_units.h
-// Sizes with units in a policy file. The stored policy must have plain numbers, because nodes of
-// older versions parse it too, so the CLI converts them.
+// Sizes with units in a policy file. The stored policy must have plain numbers, because nodes
+// parse it, so the CLI converts them.
 // Threads: pure. Limits: linear in the text.
 #pragma once
 

@@ -38,9 +38,7 @@ std::string RateText(double per_minute) {
                          : CountText(static_cast<uint64_t>(std::llround(per_minute)));
 }
 
-// Nodes of 0.2.0 do not report the window.
 std::string WindowText(uint32_t seconds) {
-  if (seconds == 0) return "";
   return seconds < 60 ? format(" (last {} s)", seconds) : format(" (last {} min)", seconds / 60);
 }
 

@@ -25,12 +25,13 @@ constexpr double kJoinCheckSeconds = 60;
 // The members keep connecting to a node that was announced.
 constexpr int kMemberConnectSeconds = 10;
 
-// Prints nothing if the program is too old.
+// Prints nothing if the package is not installed yet.
 constexpr const char* kCheckScript = R"sh(
-case $(holdfast setup --help) in
-  *--dry-run*) holdfast setup --bundle - --dry-run --wait 15 >&2; echo checked;;
-  *) cat >/dev/null;;
-esac)sh";
+if command -v holdfast >/dev/null; then
+  holdfast setup --bundle - --dry-run --wait 15 >&2; echo checked
+else
+  cat >/dev/null
+fi)sh";
 // Listens in the background, because two ssh clients could not prompt at the same time.
 constexpr const char* kListenScript = R"sh(
 bundle=$(cat)

@@ -16,7 +16,6 @@
 namespace holdfast::cli {
 
 // Set in the environment of `setup --bundle` by a command that makes these checks itself, over ssh.
-// An older program would refuse an option.
 inline constexpr const char* kJoinCheckedVariable = "HOLDFAST_JOIN_CHECKED";
 
 // `holdfast setup --bundle FILE --dry-run`: checks that this machine can bind the node's ports and
@@ -35,7 +34,7 @@ using NodeFileWithPeers =
     std::function<std::string(const NewNode&, const std::vector<NewNode>& peers)>;
 
 // Runs CheckBundleHere() on the machines of `nodes`: each must reach `members` and the other new
-// nodes, and the node that answers must reach each. A machine with an older program is skipped.
+// nodes, and the node that answers must reach each. A machine without the program is skipped.
 bool CheckPortsOverSsh(Session& session, const SshOptions& ssh, const std::vector<NewNode>& nodes,
                        const std::vector<NewNode>& members, const NodeFileWithPeers& node_file);
 

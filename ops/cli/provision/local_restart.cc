@@ -82,7 +82,7 @@ absl::StatusOr<admin::RestartLockResponse> SendLocalLock(const std::string& sock
 bool TakeRestartLock(Session& session, RestartLease& lease) {
   const absl::Status status = lease.Acquire().status();
   if (absl::IsAlreadyExists(status)) return session.Check(Annotate(status, "not restarted"));
-  if (!status.ok() && !absl::IsUnimplemented(status)) {
+  if (!status.ok()) {
     session.err() << format("note: continuing without the restart lock: {}\n",
                             Shown(Message(status)));
   }

@@ -62,11 +62,6 @@ absl::StatusOr<NewNode> CompleteNewNode(const std::string& text, uint64_t replac
   const bool lacks_id = text.find('=') >= text.find(',') && cluster.next_node_id() != 0;
   HOLDFAST_ASSIGN_OR_RETURN(
       NewNode fresh, ReadNewNode(lacks_id ? format("{}={}", cluster.next_node_id(), text) : text));
-  if ((!fresh.peer.empty() || !fresh.sources.empty()) &&
-      cluster.feature_level() < node::kMemberSettingsLevel) {
-    return absl::FailedPreconditionError(
-        "peer= and source= need feature level 5: run `holdfast cluster raise-level`");
-  }
   for (const admin::ClusterNode& node : cluster.nodes()) {
     if (node.node_id() == replaces) fresh.store_only = node.store_only();
     if (MemberHostname(node) == fresh.host)
@@ -74,8 +69,7 @@ absl::StatusOr<NewNode> CompleteNewNode(const std::string& text, uint64_t replac
   }
   ChooseServices(members, replaces, cluster.node_id(), fresh);
   fresh.has_services_copy =
-      cluster.feature_level() >= node::kClusterPortsLevel &&
-      (members.has_services() || node::SettingsOfMember(members, cluster.node_id()).has_services());
+      members.has_services() || node::SettingsOfMember(members, cluster.node_id()).has_services();
   if (lacks_id) {
     HOLDFAST_ASSIGN_OR_RETURN(fresh.node_id, AnnouncedId(fresh, replaces, cluster, members));
   }

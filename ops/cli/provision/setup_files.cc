@@ -137,7 +137,7 @@ bool SetupFiles::PlanServices(SetupAnswers given) {
   }
   given.return_domain = services_.options().return_domain;
   given.ipv6 = !services_.options().empty() && HasIpv6();
-  given.dual_stack = ListenerLines().empty();  // Otherwise the cluster may be at level 5.
+  given.dual_stack = ListenerLines().empty();  // Otherwise they keep their form.
   const std::string before = node::WithMemberSettings(node_.text, settings);
   absl::StatusOr<std::string> after =
       NodeFileWithAnswers(before, given.listen == all.listen ? given : SetupAnswers());

@@ -22,18 +22,13 @@ namespace holdfast::cli {
 bool SetupMember::Read(const std::string& node_file, const std::string& config) {
   node_file_ = ReadWrittenText(node_file).text;
   config_ = config;
-  if (!ReadMembers(session_, &cluster_, &members_)) return false;
+  if (!ReadMembers(session_, &cluster_, &members_) || !HasMinimumLevel(session_, cluster_))
+    return false;
   settings_ = node::SettingsOfMember(members_, cluster_.node_id());
   settings_.set_node_id(cluster_.node_id());
   report_ = node::ReportOfMember(members_, cluster_.node_id());
   awaits_start_ = report_.has_next();
   return session_.Call(&admin::Admin::Stub::PolicyShow, {}, &policy_);
-}
-
-bool SetupMember::HoldsPorts() const {
-  if (cluster_.feature_level() < node::kMemberSettingsLevel) return false;
-  return cluster_.feature_level() >= node::kClusterPortsLevel || settings_.has_services() ||
-         ParseMemberFile(node_file_).value_or(config::NodeConfig()).cluster().join();
 }
 
 std::string SetupMember::InEffect(const std::string& node_file) const {
@@ -109,7 +104,7 @@ bool SetupMember::PlanPorts(SetupAnswers given, SetupServices& services, const s
                             MemberStep& step) {
   given.return_domain = services.options().return_domain;
   given.ipv6 = !services.options().empty() && HasIpv6();
-  given.dual_stack = cluster_.feature_level() >= node::kClusterPortsLevel;
+  given.dual_stack = true;
   SetupAnswers earlier;
   Recall(node_file_, earlier);
   const bool keeps_listener = given.listen.empty() && !earlier.listen.empty();
@@ -172,8 +167,7 @@ bool SetupMember::Change(SetupAnswers given, SetupServices& services,
                                                         : PolicyWithAnswers(policy(), given);
   MemberPlan plan;
   MemberStep& step = plan.steps.emplace_back();
-  if (!Accept(text.status()) || (HoldsPorts() && !PlanPorts(given, services, *text, step)))
-    return false;
+  if (!Accept(text.status()) || !PlanPorts(given, services, *text, step)) return false;
   RestartLease lease(LockCallsOf(session_));
   if (step.restarts && !steps_.dry_run() &&
       !(Accept(lease.Acquire().status()) && Accept(CheckMemberPlan(session_, plan))))

@@ -21,8 +21,6 @@ class SetupMember {
 
   // Asks the running node. `node_file` is the text of `config`. Call it first.
   bool Read(const std::string& node_file, const std::string& config);
-  // False: its ports and name can change only in its node file.
-  bool HoldsPorts() const;
   const std::string& policy() const { return policy_.policy_text(); }
   // The node file with the services and the name that the cluster holds.
   std::string InEffect(const std::string& node_file) const;

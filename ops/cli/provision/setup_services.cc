@@ -24,7 +24,6 @@ namespace holdfast::cli {
 namespace {
 
 constexpr const char* kSetupReason = "holdfast setup";
-constexpr uint32_t kStoredCertificatesLevel = 4;
 constexpr std::chrono::seconds kFirstOrderTime(120);
 constexpr useconds_t kOrderPollMicroseconds = 200'000;
 
@@ -95,12 +94,6 @@ absl::Status SetupServices::CheckCluster() {
         absl::StatusCode::kInvalidArgument,
         "ACME needs --accept-terms, by which you accept the CA's terms of service{}",
         options_.acme_directory.empty() ? ": https://letsencrypt.org/repository/" : "");
-  }
-  if (options_.provide_certificates() && policy.version().version() != 0 &&
-      cluster.feature_level() != 0 && cluster.feature_level() < kStoredCertificatesLevel) {
-    return MakeStatus(absl::StatusCode::kFailedPrecondition,
-                      "--acme and --tls-file need feature level {}; see `holdfast cluster status`",
-                      kStoredCertificatesLevel);
   }
   return PolicyWithServices(policy.policy_text(), options_).status();
 }

@@ -84,8 +84,7 @@ absl::StatusOr<RemoteNode> ReachNode(const std::string& address, const admin::Ad
     return one.node_id() != node.cluster.node_id() &&
            HostOfAddress(one.address()) != one.hostname();
   };
-  if (node.cluster.feature_level() >= node::kMemberSettingsLevel &&
-      std::ranges::any_of(node.cluster.nodes(), has_two_names)) {
+  if (std::ranges::any_of(node.cluster.nodes(), has_two_names)) {
     // A node that is starting or was removed does not answer this.
     node.members =
         node.Call(&admin::Members::Stub::MemberList, {}, kReachSeconds).value_or(node.members);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstring>
 #include <map>
 #include <optional>
 #include <thread>
@@ -13,6 +14,7 @@
 #include "base/text.h"
 #include "node/common/cluster_health.h"
 #include "node/common/member_settings.h"
+#include "node/common/minimum_level.h"
 #include "ops/cli/output/node_names.h"
 #include "ops/cli/remote/contexts.h"
 #include "ops/cli/remote/remote_node.h"
@@ -100,10 +102,6 @@ class RollingRestart {
   // The node itself refuses while another one is down or behind.
   absl::Status RunOnFirstNode() {
     const uint64_t id = cluster_.node_id();
-    if (MemberOf(cluster_, id).feature_level() < node::kRestartLockLevel) {
-      return Refusal("version {} cannot restart itself; use `holdfast node restart` on it",
-                     MemberOf(cluster_, id).version());
-    }
     const std::string needed = node::WhyIndispensable(cluster_, id);
     if (!needed.empty()) return Refusal("{}; use `holdfast node restart` on it", needed);
     if (cluster_.feature_level() >= node::kRestartLockLevel) {
@@ -122,6 +120,7 @@ class RollingRestart {
 
   // Everything that can be checked before a node is touched.
   absl::Status Prepare() {
+    HOLDFAST_RETURN_IF_ERROR(CheckUpgradeStep(cluster_, options_.version));
     locked_ = cluster_.feature_level() >= node::kRestartLockLevel;
     if (!locked_ && !options_.no_lock) {
       return Refusal(
@@ -286,7 +285,7 @@ class RollingRestart {
   // A node that has lost its data directory lacks its ports until it has restarted for its stored
   // settings, and needs this run's lock for that.
   absl::Status LendLock() {
-    if (cluster_.feature_level() < node::kMemberSettingsLevel) return absl::OkStatus();
+    if (cluster_.feature_level() < node::kMinimumLevel) return absl::OkStatus();
     HOLDFAST_ASSIGN_OR_RETURN(const admin::MemberListResponse members, ListMembers());
     for (admin::MemberSettings settings : members.settings()) {
       const uint64_t id = settings.node_id();
@@ -377,6 +376,19 @@ class RollingRestart {
 };
 
 }  // namespace
+
+absl::Status CheckUpgradeStep(const admin::ClusterStatusResponse& cluster,
+                              const std::string& version) {
+  // The patch releases of the minimum release run beside older ones, as it does.
+  const std::string series(node::kMinimumRelease.substr(0, node::kMinimumRelease.rfind('.') + 1));
+  if (version.starts_with(series) || strverscmp(version.c_str(), series.c_str()) < 0)
+    return absl::OkStatus();
+  for (const admin::ClusterNode& one : cluster.nodes()) {
+    if (one.feature_level() != 0 && one.feature_level() < node::kMinimumLevel)
+      return Refusal("{}", node::OldMemberText(one.node_id(), one.version()));
+  }
+  return absl::OkStatus();
+}
 
 absl::Status RunRollingRestart(const RollingOptions& options, const admin::AdminBundle& context,
                                const std::function<void(const std::string&)>& say,

@@ -33,6 +33,10 @@ struct RollingOptions {
   bool all = false;  // Includes nodes that are done or have the version already.
 };
 
+// kFailedPrecondition: `version` cannot run beside one of the members.
+absl::Status CheckUpgradeStep(const admin::ClusterStatusResponse& cluster,
+                              const std::string& version);
+
 // `say` gets a line for each step. `report` is also filled in after a failure. kUnavailable: no
 // node could be reached at the start.
 absl::Status RunRollingRestart(const RollingOptions& options, const admin::AdminBundle& context,

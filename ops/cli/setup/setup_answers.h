@@ -29,7 +29,7 @@ struct SetupAnswers {
   std::string listen;
   // Whether that default includes "[::]:25" beside "0.0.0.0:25".
   bool ipv6 = false;
-  // Whether the two are written as "*:25", which needs feature level 6.
+  // Whether the two are written as "*:25".
   bool dual_stack = false;
   // If the cluster holds the ports: the listeners that the node file keeps, usually none.
   std::optional<std::string> listener_lines;
@@ -40,9 +40,9 @@ struct SetupAnswers {
   std::string data_dir;
   // The user that the node runs as. Empty: the user who starts it.
   std::string user;
-  // The field needs feature level 3, which only a new cluster is certain to have.
+  // False for a policy file that an earlier release wrote without the field.
   bool recipient_delimiter = true;
-  // The domains become hosted domains, which needs feature level 3. Otherwise they are the policy's
+  // The domains become hosted domains. Otherwise they are the policy's
   // relay_domains, as on nodes that an earlier release set up.
   bool hosted_domains = true;
   // Only a running node can be given hosted domains. Until then they are relay_domains, so that a

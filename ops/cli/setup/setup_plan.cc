@@ -204,7 +204,7 @@ std::string PolicyText(const SetupAnswers& answers) {
         "limits { messages_per_connection_max: 50 }\n"
         "# Bulk mail is soon out of date.\n"
         "retry { waits: \"5m\" waits: \"15m\" waits: \"1h\" expiry: \"2d\" }\n";
-    // Like the recipient delimiter, they need feature level 3, which an older policy may lack.
+    // A file that was written without the recipient delimiter lacks these too.
     if (answers.recipient_delimiter && answers.next_hop.empty()) {
       text += format("\n{}", kProviderLimits);
     }

@@ -12,7 +12,7 @@ import postfix
 import relays
 import released
 
-RELEASE = released.EARLIER[-1]
+RELEASE = released.PREVIOUS
 POSTFIX = "postfix"
 MAILING = "mailing"
 THREADS_COMPARED = 4

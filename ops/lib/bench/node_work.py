@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Any
 
 ENTRIES = "Raft entries"  # Of the cluster: each is one, on however many nodes.
-# Of all nodes together, as metrics. 0.1.0 has none of them.
+# Of all nodes together, as metrics.
 METRICS = {"holdfast_log_syncs_total": "syncs of the log", "holdfast_peer_frames_total": "frames between nodes",
            "holdfast_peer_calls_total": "questions between nodes"}
 

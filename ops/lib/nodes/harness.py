@@ -24,6 +24,7 @@ import cases
 ROOT = pathlib.Path(__file__).absolute().parents[3]
 READY_SECONDS = 60.0
 STOP_SECONDS = 30.0  # A guarantee: a graceful stop ends soon after NodeOptions.drain_deadline.
+MINIMUM_LEVEL = 7  # Today's build raises a cluster to this feature level by itself.
 NEWEST_LEVEL = 8  # The highest feature level of today's build, at which its new clusters begin.
 
 

@@ -1,6 +1,6 @@
 """The programs of a release, built from this clone's own history, for tests that need the old ones.
 
-folder = released.programs("0.2.0")  # folder / "node/holdfastd", folder / "ops/cli/holdfast"
+folder = released.programs(released.PREVIOUS)  # folder / "node/holdfastd", folder / "ops/cli/holdfast"
 
 They are built once, in 10 to 30 minutes, and kept below ${XDG_CACHE_HOME:-~/.cache}/holdfast-released. They have no web
 console.
@@ -24,23 +24,21 @@ ROOT = pathlib.Path(__file__).absolute().parents[3]
 class Release:
     commit: str  # Empty until the version changes again: until then, the working tree is the release.
     level: int  # The highest feature level that it supports.
-    targets: tuple[str, ...]  # Of its programs, as Bazel labels in that commit.
 
 
-_NODE_AND_CLI = ("//node:holdfastd", "//ops/cli:holdfast")
-_WITH_SENDMAIL = (*_NODE_AND_CLI, "//ops/sendmail:sendmail", "//ops/sendmail:mail-keeper")
-# Oldest first.
+_PROGRAMS = ("//node:holdfastd", "//ops/cli:holdfast", "//ops/sendmail:sendmail", "//ops/sendmail:mail-keeper")
+# Oldest first. Each has samples in tests/formats, but only the programs of PREVIOUS and later ones can be built.
 RELEASES = {
-    "0.1.0": Release("764f26c2b4070e0dc8c24818c4c8564fd94d1b7f", 1, _NODE_AND_CLI),
-    "0.2.0": Release("7bf842f93a7561de7ff0372c50288abd97652aaa", 2, _WITH_SENDMAIL),
-    "0.3.0": Release("f8109e454884a1ce00a1f099aaa4fe9cc404b4c7", 3, _WITH_SENDMAIL),
-    "0.4.0": Release("fe48f5afe1a9dd64139163e7966aebf8f6edec92", 4, _WITH_SENDMAIL),
-    "0.5.0": Release("a841e9a444752e77ccc6a40ed6e1a80a458f9ed0", 5, _WITH_SENDMAIL),
-    "0.6.0": Release("00a7c8cf75c4b554f6f0db5e80272064ddabaf67", 6, _WITH_SENDMAIL),
-    "0.7.0": Release("1a864ed3362784143cd75b0ca63dc7e0a2ba3faa", 7, _WITH_SENDMAIL),
+    "0.1.0": Release("764f26c2b4070e0dc8c24818c4c8564fd94d1b7f", 1),
+    "0.2.0": Release("7bf842f93a7561de7ff0372c50288abd97652aaa", 2),
+    "0.3.0": Release("f8109e454884a1ce00a1f099aaa4fe9cc404b4c7", 3),
+    "0.4.0": Release("fe48f5afe1a9dd64139163e7966aebf8f6edec92", 4),
+    "0.5.0": Release("a841e9a444752e77ccc6a40ed6e1a80a458f9ed0", 5),
+    "0.6.0": Release("00a7c8cf75c4b554f6f0db5e80272064ddabaf67", 6),
+    "0.7.0": Release("1a864ed3362784143cd75b0ca63dc7e0a2ba3faa", 7),
 }
-# Those from which a cluster can be upgraded to the working tree.
-EARLIER = [name for name, release in RELEASES.items() if release.commit]
+# A cluster of this release can be upgraded to the working tree node by node.
+PREVIOUS = [name for name, release in RELEASES.items() if release.commit][-1]
 
 
 class NotThere(Exception):
@@ -48,7 +46,7 @@ class NotThere(Exception):
 
 
 def _is_working_tree(release: str) -> bool:
-    if release in EARLIER:
+    if RELEASES[release].commit:
         return False
     if f'"{release}"' not in (ROOT / "node/common/version.h").read_text():
         raise NotThere(f"the working tree is not version {release}: enter that release's commit in {__file__}")
@@ -96,20 +94,15 @@ def _build(release: str, folder: pathlib.Path) -> None:
     _unpack(release, source)
     print(f"== building release {release}: this takes up to half an hour, the first time only", flush=True)
     bazel = [os.environ.get("HOLDFAST_BAZEL", "bazel"), f"--output_base={folder}/base"]
-    targets = RELEASES[release].targets
-    # This tree's setup: that of an earlier release may install Postfix and remove other packages.
-    for group in ("build", "released"):
-        subprocess.run([ROOT / "ops/dev", "setup", group], check=True)
+    subprocess.run([ROOT / "ops/dev", "setup", "build"], check=True)
     jobs = int(subprocess.check_output([ROOT / "ops/container/compile-jobs"]))
     # A release's web console needs the npm packages of its own lock file, which this tree's setup does not install.
     options = ["--config=opt", f"--jobs={jobs}", "--define=console=unavailable"]
-    if RELEASES[release].level >= 7:  # These releases are C++23, and take the compiler that setup has chosen.
-        (source / "build").mkdir()
-        shutil.copy(ROOT / "build/version.bazelrc", source / "build")
+    (source / "build").mkdir()
+    shutil.copy(ROOT / "build/version.bazelrc", source / "build")  # It names the compiler.
     try:
-        subprocess.run([*bazel, "build", *options, *targets], cwd=source, check=True,
-                       env={**os.environ, "CC": "/usr/bin/gcc"})  # Debian's: a newer one has further warnings.
-        for target in targets:
+        subprocess.run([*bazel, "build", *options, *_PROGRAMS], cwd=source, check=True)
+        for target in _PROGRAMS:
             program = target.removeprefix("//").replace(":", "/")
             (folder / "programs" / program).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy2(source / "build" / "bin" / program, folder / "programs" / program)

@@ -2,7 +2,7 @@
 
 A second copy of a message is allowed only where an attempt was in doubt: a node that settles such a unit
 says `event=in_doubt queue_id=...` before the unit can be sent again. Where the remote itself fell silent after the
-dot, the node logs `outcome_unknown` (since 0.3.0), and the attempt's own line says `in doubt`; these count as one.
+dot, the node logs `outcome_unknown`, and the attempt's own line says `in doubt`; these count as one.
 So at no time may there be more copies than one and the events until then.
 """
 

@@ -200,7 +200,7 @@ def main():
         counter.run("a rerouted copy travels alone", a_rerouted_copy_travels_alone, world, other)
         counter.run("a hold stops only its recipients", a_hold_stops_only_its_recipients, world)
         counter.run("a purge keeps other dead letters", a_purge_keeps_other_dead_letters, world)
-    for level, program in ((8, upgrades.TODAY), (7, upgrades.LEVEL_7)):
+    for level, program in ((8, upgrades.TODAY), (7, upgrades.PREVIOUS)):
         with (sink_module.Sink(sink_module.SinkOptions(address="127.0.0.2")) as far,
               World(program, routes={"mail.far.example": f"[127.0.0.2]:{far.port}"}) as world):
             world.node.cli("destination", "pause", "--all", "--for", "1h")

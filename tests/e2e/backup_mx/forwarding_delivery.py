@@ -280,7 +280,7 @@ def set_up(stack, folder, **more):
 
 def level_7_writes_only_what_the_previous_release_reads(world):
     with contextlib.ExitStack() as stack:
-        old = set_up(stack, world.folder, nodes=1, program=upgrades.LEVEL_7)
+        old = set_up(stack, world.folder, nodes=1, program=upgrades.PREVIOUS)
         with answering(old, "MAIL", lambda one: "550 Invalid sender address" if "/" in one.last["MAIL"] else None):
             addresses = srs_senders(old, "plain")
         expect_equal([one for one in addresses.values() if set(one) & set("-_")], [], "addresses in base64url")

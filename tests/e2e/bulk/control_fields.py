@@ -1,4 +1,4 @@
-"""Providers' control fields by SMTP and HTTP, and what waits for feature level 4."""
+"""Providers' control fields by SMTP and HTTP."""
 
 import email
 import email.utils
@@ -8,9 +8,7 @@ import sys
 import time
 
 import cases
-import harness
 import reports_world as reports
-import upgrades
 from bulk_world import DOMAIN, SECONDS, SENDER, TRUSTED, World
 from cases import expect, expect_equal, wait_until
 
@@ -142,36 +140,6 @@ def listmonk_learns_its_campaign(world):
         expect_equal(posts(), {("", UUID, False), ("news", UUID, True), ("bulk", None, True)}, "the posts")
 
 
-class MixedWorld(World):
-    """The last node has the previous release's feature level."""
-
-    def add_api(self, node):
-        super().add_api(node)
-        if node is self.nodes[-1]:
-            node.program = upgrades.LEVEL_3
-
-
-def an_upgrade():
-    with MixedWorld(nodes=2, steady_leaders=False) as world:
-        blocks = "{{#if vip}}a{{else}}b{{/if}}"
-        for part in ("text", "subject"):
-            refusal = mailing(world, "new@people.test", **{part: blocks})
-            expect(refusal.status == 400 and b"level 4" in refusal.body and b"{{#name}}" in refusal.body, refusal)
-        expect_equal(mailing(world, "old@people.test", text="{{^vip}}b{{/vip}}").status, 202, "Mustache")
-        expect_equal(submit(world, "field@people.test", BATCH), "", "a control field below level 4")
-        world.wait_for("old@people.test")
-        old = world.nodes[-1]
-        old.terminate()
-        old.program = upgrades.TODAY
-        old.start()
-        upgrades.wait_whole(world.cluster)
-        wait_until(lambda: upgrades.hear_each_other(world.cluster, 2, harness.NEWEST_LEVEL), SECONDS, "the new build")
-        upgrades.raised_by(world.node, "--unreleased")
-        upgrades.wait_level(world.cluster, harness.NEWEST_LEVEL)
-        expect_equal(mailing(world, "new@people.test", subject=blocks).status, 202, "Handlebars at level 4")
-        expect(b"Subject: b\r\n" in world.wait_for("new@people.test")[0].content, "the subject")
-
-
 def main():
     counter = cases.from_arguments(__doc__)
     with World(policy=POLICY) as world:
@@ -180,7 +148,6 @@ def main():
                      a_password_reset_passes_an_unsubscribe, fields_for_others_are_left_alone,
                      listmonk_learns_its_campaign):
             counter.run(case.__name__.replace("_", " "), case, world)
-    counter.run("Handlebars and control fields begin with feature level 4", an_upgrade)
     return counter.finish()
 
 

@@ -23,7 +23,7 @@ NUMBERS = itertools.count()
 
 class Level7World(bulk_world.World):
     def add_api(self, node):
-        node.program = "node/holdfastd_level7"
+        node.program = "node/holdfastd_previous"
         super().add_api(node)
 
 

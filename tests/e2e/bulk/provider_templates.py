@@ -16,7 +16,6 @@ import cases
 import harness
 import netns
 import reports_world
-import upgrades
 from bulk_world import DOMAIN, SECONDS, SENDER
 from cases import expect, expect_equal, wait_until
 from provider_clients import client, received, stream_of, subject_and_html
@@ -350,41 +349,6 @@ def one_users_redirects_are_revoked():
             expect_equal([status(world, link, new) for link in links], [410, 302], "after a restore")
 
 
-class MixedWorld(bulk_world.World):
-    """The last node has the feature level of 0.6.0."""
-
-    def add_api(self, node):
-        super().add_api(node)
-        if node is self.nodes[-1]:
-            node.program = upgrades.LEVEL_6
-
-
-def engines_notes_and_revocations_begin_with_level_7():
-    with MixedWorld(nodes=2, steady_leaders=False) as world:
-        def send_batch(address):
-            expect_accepted(mailgun(world, {"template": "d-old", "to": address, "recipient-variables": "{}",
-                                            "o:dkim": "no", "t:variables": json.dumps({"items": [1], "c": "EUR"})}))
-            return body(world, address).split("<a")[0], ignored(world, address) != ""
-
-        world.set_policy(policy(world))
-        store(world, "d-old", html='x{{#each items}}{{c}}{{/each}}<a href="<%asm_group_unsubscribe_raw_url%>">x</a>')
-        expect_equal(send_batch("before@people.test"), ("x", False), "at level 6")
-        expect_accepted(sendgrid(world, {"templateId": "d-old", "to": "single@people.test"}))
-        expect_equal(status(world, paths(world, "single@people.test")[0]), 200, "a single message's link at level 6")
-        helper = world.request("PUT", "/v1/templates/d-new", {"html": "{{insert a 'b'}}"})
-        expect(helper.status == 400 and b"insert" in helper.body, helper)
-        expect("level" in world.node.cli("user", "revoke-links", "shop", check=False).stderr, "a revocation at level 6")
-        old = world.nodes[-1]
-        old.terminate()
-        old.program = upgrades.TODAY
-        old.start()
-        upgrades.wait_whole(world.cluster)
-        wait_until(lambda: upgrades.hear_each_other(world.cluster, 2, harness.NEWEST_LEVEL), SECONDS, "the new build")
-        upgrades.raised_by(world.node, "--unreleased")
-        upgrades.wait_level(world.cluster, harness.NEWEST_LEVEL)
-        expect_equal(send_batch("after@people.test"), ("xEUR", True), "at level 7")
-
-
 def main():
     counter = cases.from_arguments(__doc__)
     netns.require()
@@ -398,8 +362,7 @@ def main():
                      the_list_of_versions_ends, an_option_without_effect_is_named_in_trace,
                      links_answer_below_the_path_of_their_stream_and_no_other_route_does):
             counter.run(case.__name__.replace("_", " "), case, world)
-    for case in (one_users_redirects_are_revoked, engines_notes_and_revocations_begin_with_level_7):
-        counter.run(case.__name__.replace("_", " "), case)
+    counter.run("one users redirects are revoked", one_users_redirects_are_revoked)
     return counter.finish()
 
 

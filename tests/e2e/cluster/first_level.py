@@ -3,18 +3,16 @@
   ops/dev run tests/e2e/cluster/first_level.py [--only NAME]
 """
 
-import concurrent.futures
-import smtplib
 import sys
 
 import cases
 import cluster as cluster_module
 import harness
-import scripted_smtp
+from upgrades import PREVIOUS
 
-OLD = "node/holdfastd_level1"  # It speaks level 1 alone.
-PREVIOUS = "node/holdfastd_level2"  # It speaks levels 1 and 2.
+MINIMUM = harness.MINIMUM_LEVEL
 NEWEST = harness.NEWEST_LEVEL
+NEW_FIELD = 'forwarding { srs_domain: "srs.example.com" own_domains: "example.com" }\n'
 
 
 def levels(node: harness.Node) -> tuple[int, set[int]]:
@@ -39,23 +37,18 @@ def a_node_alone_begins_at_the_newest() -> str:
     return f"level {NEWEST}, and after kill -9"
 
 
-def an_older_directory_stays_where_it_is() -> str:
+def an_older_directory_stays_where_it_is() -> None:
     """Also if it never had a policy: whoever installed the new build may still want to go back."""
     with harness.Node(harness.NodeOptions(policy_file=False)) as node:
-        node.program = OLD
+        node.program = PREVIOUS
         node.start()
         cases.expect_equal(node.terminate(), 0, "exit code of the stop")
         node.program = "node/holdfastd"
         node.start()
-        wait_levels(node, 1)
-        paused = node.cli("destination", "pause", "--next-hop", "[127.0.0.1]:2525", "--for", "1h", "--reason", "a test",
-                          check=False)
-        cases.expect("needs feature level 3" in paused.stderr, f"a pause that older builds would ignore: {paused}")
-        cases.expect("--unreleased" not in paused.stderr, f"a released level needs no flag: {paused}")
+        wait_levels(node, MINIMUM)
         cases.expect_equal(node.terminate(), 0, "exit code of the stop")
-        node.program = OLD
+        node.program = PREVIOUS
         node.start()
-        return paused.stderr.strip()
 
 
 def nodes_of_one_build_begin_at_the_newest() -> str:
@@ -66,25 +59,25 @@ def nodes_of_one_build_begin_at_the_newest() -> str:
     return f"level {NEWEST} on all three"
 
 
-def an_older_first_node_takes_part(program: str, level: int) -> str:
+def an_older_first_node_takes_part() -> str:
     """Whichever of them leads: nothing was written that it can't read."""
     with cluster_module.Cluster(3, harness.NodeOptions(steady_leaders=False), cluster_id="mixed") as cluster:
-        cluster.nodes[1].program = program
+        cluster.nodes[1].program = PREVIOUS
         cluster.start()
         for node in cluster.nodes:
-            wait_levels(node, level)
+            wait_levels(node, MINIMUM)
             cases.expect_equal(int(node.status()["policy_version"]), 1, "version of the seeded policy")
-        return f"level {level} on all three; equal replicas: {cluster.compare_replicas()}"
+        return f"level {MINIMUM} on all three; equal replicas: {cluster.compare_replicas()}"
 
 
 def a_new_field_waits_for_its_level() -> str:
     """The older node must be able to read what seeds the cluster."""
-    needs = "`own_hosts` needs feature level 2: holdfast cluster raise-level"
-    with cluster_module.Cluster(3, harness.NodeOptions(policy_extra='own_hosts: "mx.example.com"',
+    needs = "`own_domains` needs feature level 8: holdfast cluster raise-level"
+    with cluster_module.Cluster(3, harness.NodeOptions(policy_extra=NEW_FIELD,
                                                        steady_leaders=False),
                                 cluster_id="field") as cluster:
         node, old = cluster.nodes[0], cluster.nodes[1]
-        old.program = OLD
+        old.program = PREVIOUS
         old.config.write_text(old.config.read_text().replace("policy_file:", "# policy_file:"))
         for each in cluster.nodes:
             each.spawn()
@@ -98,33 +91,12 @@ def a_new_field_waits_for_its_level() -> str:
 
 
 def a_node_alone_has_the_new_fields_at_once() -> str:
-    with harness.Node(harness.NodeOptions(policy_extra='own_hosts: "mx.example.com"')) as node:
+    with harness.Node(harness.NodeOptions(policy_extra=NEW_FIELD)) as node:
         node.start()
-        cases.expect("own_hosts" in node.cli("policy", "show").stdout, "the seed is not in effect")
+        cases.expect("own_domains" in node.cli("policy", "show").stdout, "the seed is not in effect")
     with harness.Node(harness.NodeOptions(policy_file=False)) as node:
         node.start()
-        return node.cli("policy", "apply", "-", input_text='own_hosts: "mx.example.com"\n').stdout.strip()
-
-
-def mail_is_handled_at_the_new_level_at_once() -> None:
-    """Queue groups follow the cluster's level a moment later. Level 1 would keep none of this mail."""
-    with scripted_smtp.Host(answers={"DOT": "554 5.3.4 Message too big"}) as receiver, harness.Node(
-            harness.NodeOptions(routes={"*": receiver.hop}, steady_leaders=False)) as node:
-        node.program = OLD
-        node.start()
-        node.terminate()
-        node.program = "node/holdfastd"
-        node.start()
-        node.wait_admin_service()
-        with smtplib.SMTP("127.0.0.1", node.smtp_port) as client, concurrent.futures.ThreadPoolExecutor() as pool:
-            raised = pool.submit(node.cli, "cluster", "raise-level", "--reason", "a test")
-            cases.wait_until(lambda: raised.done() or f"feature_level={NEWEST}" in node.log.read_text(),
-                             cases.HANG_SECONDS, node.log_tail, poll=0.002)
-            for number in range(12):
-                client.sendmail("", [f"user@far{number}.test"], b"Subject: first\r\n\r\ntext\r\n")
-            raised.result()
-        harness.wait_empty([node])
-        cases.expect_equal(len(node.cli_json("kept", "list").get("copies", [])), 12, "dead letters")
+        return node.cli("policy", "apply", "-", input_text=NEW_FIELD).stdout.strip()
 
 
 def main() -> int:
@@ -132,11 +104,9 @@ def main() -> int:
     counter.run("a node alone begins at the newest level", a_node_alone_begins_at_the_newest)
     counter.run("an older directory stays where it is", an_older_directory_stays_where_it_is)
     counter.run("first nodes of one build begin at the newest level", nodes_of_one_build_begin_at_the_newest)
-    for program, level in ((OLD, 1), (PREVIOUS, 2)):
-        counter.run(f"a first node of level {level} takes part", an_older_first_node_takes_part, program, level)
+    counter.run("a first node of the previous release takes part", an_older_first_node_takes_part)
     counter.run("a new field waits for its level", a_new_field_waits_for_its_level)
     counter.run("a node alone has the new fields at once", a_node_alone_has_the_new_fields_at_once)
-    counter.run("mail is handled at the new level at once", mail_is_handled_at_the_new_level_at_once)
     return counter.finish()
 
 

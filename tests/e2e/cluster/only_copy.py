@@ -1,7 +1,4 @@
-"""No automatic step erases what may be the only copy of a message: unmounted disks, restored images and clones.
-
-With `--release 0.5.0`, the programs of that release also form clusters.
-"""
+"""No automatic step erases what may be the only copy of a message: unmounted disks, restored images and clones."""
 
 import concurrent.futures
 import contextlib
@@ -18,24 +15,20 @@ import damage_world
 import harness
 import netns
 import rebuilds
-import released
 import sink as sink_module
 import statements
 import tools
 from cases import expect, expect_equal, wait_until
 from rebuilds import SECONDS
 
-TODAY = "node/holdfastd"
-
 
 @contextlib.contextmanager
-def prepared(programs=(TODAY,) * 3):
+def prepared():
     with sink_module.Sink() as sink:
         options = harness.NodeOptions(defaults=True, routes={"*": f"[127.0.0.1]:{sink.port}"},
                                       overload="overload { cpu_wait_percent_max: 0 }\n")
         with cluster_module.Cluster(3, options) as cluster:
-            for node, program in zip(cluster.nodes, programs):
-                node.program = program
+            for node in cluster.nodes:
                 node.options.environment = {"HOLDFAST_SUPERVISED": "1"}
             yield cluster, damage_world.World(cluster.nodes, sink)
 
@@ -123,9 +116,9 @@ def a_single_node_waits_for_its_disk():
         wait_until(node.ready, SECONDS, node.log_tail)
 
 
-def two_formations_refuse_each_other(first_programs=(TODAY,) * 3):
+def two_formations_refuse_each_other():
     """Without mount records. The disks are mounted over the running nodes of the second formation."""
-    with prepared(first_programs) as (_, world):
+    with prepared() as (_, world):
         first, second, third = world.nodes
         for node in world.nodes:
             give_disk(node)
@@ -133,7 +126,6 @@ def two_formations_refuse_each_other(first_programs=(TODAY,) * 3):
         start_with_mail(world, 12)
         for node in world.nodes:
             node.terminate()
-            node.program = TODAY
         start_without_disks(world.nodes)
         for node in world.nodes:
             wait_until(node.ready, SECONDS, node.log_tail)
@@ -182,7 +174,7 @@ def delete_slowly(node, faults):
 
 
 def mail_that_restored_nodes_lack_is_kept_and_imported():
-    with prepared(("node/holdfastd_level5",) * 3) as (_, world):
+    with prepared() as (_, world):
         first, second, third = world.nodes
         faults = chaos_world.Faults(first.directory / "faults")
         first.options.environment |= {"LD_PRELOAD": harness.find_binary("ops/chaos/fault_shim.so"),
@@ -255,19 +247,12 @@ def a_clone_and_a_fourth_old_store_need_a_command():
 
 
 def main():
-    parser = cases.make_parser(__doc__)
-    parser.add_argument("--release", choices=["0.5.0"])
-    options = parser.parse_args()
-    counter = cases.Cases(options.only)
-    old = options.release and f"{released.programs(options.release)}/{TODAY}"  # Its build needs the network.
+    counter = cases.from_arguments(__doc__)
     netns.require()
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     for case in (all_nodes_wait_for_their_disks, a_single_node_waits_for_its_disk, two_formations_refuse_each_other,
                  mail_that_restored_nodes_lack_is_kept_and_imported, a_clone_and_a_fourth_old_store_need_a_command):
         counter.run(case.__name__.replace("_", " "), case)
-    if old:
-        counter.run("the older formation is of 0.5.0", two_formations_refuse_each_other, (old, old, old))
-        counter.run("the older formation is of mixed nodes", two_formations_refuse_each_other, (TODAY, old, TODAY))
     return counter.finish()
 
 

@@ -1,18 +1,18 @@
-"""`ops/dev soak roll`: a cluster of a release is upgraded under load, with that release's own programs.
+"""`ops/dev soak roll`: a cluster of the previous release is upgraded under load, with that release's own programs.
 
 Node by node gets today's build, as docs/runbooks/upgrade.md has it; one goes back to the release and forth again; then
-the feature level is raised, one level at a time. A part of the mail waits from the first step to the last, so that each
-build reads what the other wrote. After each step all replicas must be equal, whoever built their nodes. At the end
-nothing that was accepted may be missing, changed or there twice. From 0.3.0 on, a mailing, a hosted domain and a
-webhook are in use during each step, and so are the unsubscribe links that the release has sent. From 0.4.0 on, so
-are dead letters, pauses, certificates and sealed history files.
+the feature level is raised. A part of the mail waits from the first step to the last, so that each build reads what the
+other wrote. After each step all replicas must be equal, whoever built their nodes. At the end nothing that was accepted
+may be missing, changed or there twice. A mailing, a hosted domain, a webhook, the unsubscribe links that the release
+has sent, dead letters, pauses, certificates and sealed history files are in use during each step. With --first-level
+the cluster is at feature level 1 and has none of these, and the first new node must raise it to the minimum.
 
 No client may be refused. The clients are mail servers to whom the nodes are hosts of one domain, all alike. Before it
 has taken MAIL, the node whose build changes may send them on to another one: by 4yz, by hanging up or by taking no
 connection. Everything else counts as a refusal: the same from any other node, 5yz, whatever is no success between RCPT
 and the answer to the final dot, and no node that takes MAIL within 10 seconds.
 
-  ops/dev run tests/e2e/cluster/roll.py [--release VERSION] [--old DIR]
+  ops/dev run tests/e2e/cluster/roll.py [--first-level] [--old DIR]
 """
 
 import asyncio
@@ -32,7 +32,7 @@ import cluster_world
 import harness
 import released
 import roll_features
-import roll_level_4
+import roll_records
 import sink as sink_module
 import smtp_client
 import upgrades
@@ -44,7 +44,6 @@ SETTLE_SECONDS = 180
 # Nothing listens where its mail goes, until the end.
 WAITING = "waiting.test"
 SUPPRESSED = "nobody@one.test"
-# Leaders of 0.1.0 deliver to who is suppressed, and apply what others make of that.
 SUPPRESSION = f'suppressions {{ address: "{SUPPRESSED}" reason: "asked us to" }}\n'
 
 
@@ -122,7 +121,7 @@ class Client(smtp_client.Load):
 class World(cluster_world.World):
     def __init__(self, cluster, sink, features):
         super().__init__(cluster, sink)
-        self.features = features  # None if the release lacks them.
+        self.features = features  # None at feature level 1.
         self.acknowledged = []
         self.sent_on = collections.Counter()
         self._steps = 0
@@ -166,9 +165,8 @@ def operate(node):
     path.write_text(node.cli_json("policy", "show")["policy_text"] + f"# by {node.program}\n")
     node.cli("policy", "apply", str(path), "--comment", "a test")
     asyncio.run(send_to_suppressed(node.smtp_port))
-    if node.cli_json("cluster", "status")["feature_level"] >= 2:
-        node.cli("destination", "pause", "two.test", "--for", "1h", "--reason", "a test")
-        node.cli("destination", "resume", "two.test")
+    node.cli("destination", "pause", "two.test", "--for", "1h", "--reason", "a test")
+    node.cli("destination", "resume", "two.test")
 
 
 async def send_to_suppressed(port):
@@ -192,6 +190,7 @@ def change_build(world, number, build):
     cases.wait_until(node.ready, upgrades.READY_SECONDS, lambda: f"ready with {build.name}:\n{node.log_tail()}")
     cases.wait_until(lambda: upgrades.hear_each_other(world.cluster, number, build.level), 20,
                      lambda: f"all nodes know that node {number} speaks {build.level}")
+    upgrades.wait_level(world.cluster, harness.MINIMUM_LEVEL)
     world.cluster.settle()
     operate(node)
     clients.wait_for(20)
@@ -200,12 +199,11 @@ def change_build(world, number, build):
     return f"{text}; equal replicas: {world.cluster.compare_replicas()}"
 
 
-def raise_the_level(world, level):
+def raise_the_level(world):
     clients = world.clients()
     clients.wait_for(20)
-    flags = ["--unreleased"] if level > upgrades.RELEASED_LEVEL else []
-    upgrades.raised_by(world.node(2), "--to", str(level), *flags)
-    upgrades.wait_level(world.cluster, level)
+    upgrades.raised_by(world.node(2), *upgrades.UNRELEASED)
+    upgrades.wait_level(world.cluster, harness.NEWEST_LEVEL)
     operate(world.node(1))
     clients.wait_for(20)
     text = world.done(clients)
@@ -233,10 +231,23 @@ def all_has_arrived(world):
     return f"{result.line()}; clients refused 0; {waited} messages had waited"
 
 
-def run(counter, old):
+def start_at_first_level(cluster):
+    """A new cluster notes the level at which it begins in a file, and raises it after the first election."""
+    for node in cluster.nodes:
+        node.spawn()
+    for node in cluster.nodes:
+        cases.wait_until((node.data / "first-level").exists, 60, node.log_tail, poll=0.002)
+        (node.data / "first-level").unlink()
+    for node in cluster.nodes:
+        node.kill()
+    cluster.start()
+    upgrades.wait_level(cluster, 1)
+
+
+def run(counter, old, first_level):
     with contextlib.ExitStack() as stack:
         sink = stack.enter_context(sink_module.Sink(sink_module.SinkOptions(keep_content=False, defer_tries=1)))
-        features = next((one.Features(stack) for one in (roll_level_4, roll_features) if old.level >= one.LEVEL), None)
+        features = None if first_level else roll_records.Features(stack)
         closed = harness.free_port()
         options = harness.NodeOptions(
             routes={"*": f"[127.0.0.1]:{sink.port}", WAITING: f"[127.0.0.1]:{closed}"}, expiry="5h",
@@ -250,11 +261,10 @@ def run(counter, old):
                 install(node, old)
             if features:
                 features.prepare(cluster.nodes)
-            cluster.start()
+            (start_at_first_level if first_level else cluster_module.Cluster.start)(cluster)
             steps = [(f"node {number} gets {build.name}", change_build, world, number, build)
                      for number, build in ((1, TODAY), (2, TODAY), (1, old), (3, TODAY), (1, TODAY))]
-            steps += [(f"the feature level is raised to {level}", raise_the_level, world, level)
-                      for level in range(old.level + 1, TODAY.level + 1)]
+            steps += [("the feature level is raised", raise_the_level, world)]
             if features:
                 steps = [(f"{old.name} starts a mailing, a hosted domain and a webhook", features.start), *steps,
                          ("the mailing, the kept copies and the webhook's events are complete", features.finish)]
@@ -269,20 +279,18 @@ def run(counter, old):
 
 def main():
     parser = cases.make_parser(__doc__, prog="ops/dev soak roll")
-    parser.add_argument("--release", choices=list(released.RELEASES), default=released.EARLIER[-1],
-                        help="the release to begin with; default: %(default)s")
+    parser.add_argument("--first-level", action="store_true", help="the cluster is at feature level 1 at first")
     parser.add_argument("--old", type=pathlib.Path, metavar="DIR",
-                        help="has that release's programs, as build/bin does; default: they are built from the history "
+                        help="has the release's programs, as build/bin does; default: they are built from the history "
                              "of this clone")
-    parser.add_argument("--old-level", type=int, help="the feature level of --old, if that is no release")
     options = parser.parse_args()
     try:
-        folder = options.old.absolute() if options.old else released.programs(options.release)
+        folder = options.old.absolute() if options.old else released.programs(released.PREVIOUS)
     except (released.NotThere, subprocess.CalledProcessError) as error:
         sys.exit(f"ops/dev soak roll: {error}")
     counter = cases.Cases(options.only)
-    run(counter, Build(str(options.old or f"release {options.release}"), str(folder / "node/holdfastd"),
-                       str(folder / "ops/cli/holdfast"), options.old_level or released.RELEASES[options.release].level))
+    run(counter, Build(str(options.old or f"release {released.PREVIOUS}"), str(folder / "node/holdfastd"),
+                       str(folder / "ops/cli/holdfast"), harness.MINIMUM_LEVEL), options.first_level)
     return counter.finish()
 
 

@@ -15,12 +15,11 @@ import reports_world
 import sink
 from cases import expect, expect_equal, wait_for_end, wait_until
 
-LEVEL = 3  # The first that has these features.
 SECONDS = 90
 PEOPLE = [f"reader{number}@people.test" for number in range(5000)]
 RATE = 'message_rate: "5/1s"'
-# Each step uses one on each of three nodes: the start, five changes of a build, and each raise of the level.
-OLD_LINKS = 3 * (6 + harness.NEWEST_LEVEL - LEVEL)
+# Each step uses one on each of three nodes: the start, five changes of a build, and the raise of the level.
+OLD_LINKS = 3 * 7
 HOSTED = "customer.test"
 ALICE = f"alice@{HOSTED}"
 POLICY = f"""trusted_networks: "127.0.0.1" postmaster_address: "operator@people.test"

@@ -1,30 +1,22 @@
 """A node dies, and the others go on taking mail although none of its groups has a leader yet.
 
-Elections take so long here that no message can wait for one: a client is put off after five seconds. The nodes
-run at feature level 3, which has no early elections.
+Elections take so long here that no message can wait for one: a client is put off after five seconds. The node is
+suspended first, because closed connections would begin the elections at once.
 
   ops/dev run tests/e2e/cluster/survivors.py [--only NAME]
 """
 
+import signal
 import sys
 import time
 
 import cases
-import cluster as cluster_module
 import cluster_world
 import resend
 import smtp_client
-import upgrades
 
 TIMERS = {"election_min": "8s", "election_max": "16s"}
 MESSAGES = 5
-
-
-class Level3Cluster(cluster_module.Cluster):
-    def make_node(self, options):
-        node = super().make_node(options)
-        node.program = upgrades.LEVEL_3
-        return node
 
 
 def the_others_take_mail(world):
@@ -32,7 +24,7 @@ def the_others_take_mail(world):
     offer = resend.Offer(world.node(3), "repeated", "defer@one.test")
     cases.wait_until(lambda: resend.queued(world, 1) == 1 and resend.queued(world, 2) == 1, 30,
                      "the message on the others", poll=0.01)
-    world.node(3).kill()
+    world.node(3).process.send_signal(signal.SIGSTOP)
     killed_at = time.monotonic()
     cases.expect_within(lambda: resend.asks(world.node(1)), 5, "node 1 asks", poll=0.02)
     ids = set()
@@ -48,6 +40,7 @@ def the_others_take_mail(world):
     except smtp_client.Refused as refused:
         cases.expect(str(refused).startswith("451 "), f"answer to a repeat that only a leader can judge: {refused}")
         accepted = None
+    world.node(3).kill()
     offer.close()
     cases.wait_until(world.cluster.all_led, 60, "new leaders")
     again = resend.send(world.node(2), "repeated", "defer@one.test")
@@ -58,7 +51,7 @@ def the_others_take_mail(world):
 
 def main():
     counter = cases.from_arguments(__doc__)
-    with cluster_world.started(counter, make=Level3Cluster, timers=TIMERS, retry_waits=("4s",),
+    with cluster_world.started(counter, timers=TIMERS, retry_waits=("4s",),
                                in_doubt_wait="2s") as world:
         counter.run("the others take mail at once", the_others_take_mail, world)
     return counter.finish()

@@ -1,5 +1,5 @@
 """Three real nodes get a new build one after the other under load, one goes back to the old one, the cluster's feature
-level is raised, and from then on the old build stays out. At the end it is raised to the newest level.
+level is raised, and from then on the old build stays out.
 
   ops/dev run tests/e2e/cluster/upgrade.py [--only NAME]
 """
@@ -14,11 +14,13 @@ import cluster_world
 import harness
 import sink as sink_module
 from cases import Tier
-from upgrades import (LEVEL_3, LEVELS, OLD, PREVIOUS, READY_SECONDS, RELEASED_LEVEL, TODAY, hear_each_other,
-                      raise_level, raised_by, start_upgraded, wait_level, wait_whole)
+from upgrades import (LEVELS, PREVIOUS, READY_SECONDS, TODAY, UNRELEASED, hear_each_other, raise_level, raised_by,
+                      start_upgraded, wait_level, wait_whole)
 
-REFUSED_PEER = "node {} supports feature levels 1 to 1, and this cluster is at level 2"
-REFUSED_START = "this cluster is at feature level 2, and this build supports 1 to 1: install a build that supports it"
+OLD, NEW = LEVELS[PREVIOUS], LEVELS[TODAY]
+RAISE = ("--to", f"{NEW}", *UNRELEASED)
+REFUSED_PEER = f"node {{}} supports feature levels 1 to {OLD}, and this cluster is at level {NEW}"
+REFUSED_START = f"this cluster is at feature level {NEW}, and this build supports 1 to {OLD}: install a build that"
 TRIES = 10  # Of a raise in the few seconds for which a dead node still counts as heard.
 
 
@@ -62,44 +64,44 @@ def change_build(world, number, program, while_down=lambda: None):
 def one_build_has_nothing_to_raise(world):
     for node in world.cluster.nodes:
         status = world.cluster.status(node)
-        cases.expect_equal((status["feature_level"], status["feature_level_possible"]), (1, 1), "level, and possible")
-        refuses(node, "the cluster is at feature level 1 already, and not all of its nodes support a higher one")
-        refuses(node, "the cluster is at feature level 1 already", "--to", "1")
-        refuses(node, "node 1 (node1.test) runs version", "--to", "2")
-    cases.expect("feature level 1\n" in world.node(1).cli("cluster", "status").stdout, "the text for people")
-    wait_level(world.cluster, 1)
+        cases.expect_equal((status["feature_level"], status["feature_level_possible"]), (OLD, OLD), "level, and possible")
+        for level in ((), ("--to", f"{OLD}"), ("--to", "2")):
+            cases.expect_equal(raised_by(node, *level).stdout, f"the cluster is at feature level {OLD} already\n", level)
+        refuses(node, "node 1 (node1.test) runs version", *RAISE)
+    cases.expect(f"feature level {OLD}\n" in world.node(1).cli("cluster", "status").stdout, "the text for people")
+    wait_level(world.cluster, OLD)
 
 
 def nodes_are_upgraded_in_turn(world):
     """Two new, one back to the old build, and all new, with mail all the time."""
     cluster = world.cluster
-    old_speaks = "supports feature levels 1 to 1: install a build that supports 2 on it first"
+    old_speaks = f"supports feature levels 1 to {OLD}: install a build that supports {NEW} on it first"
 
     def raise_is_refused(*numbers):
         for by in cluster.nodes:
-            refuses(by, f"node {numbers[0]} (node{numbers[0]}.test) runs version", "--to", "2")
-            refuses(by, old_speaks, "--to", "2")
-            refuses(by, "not all of its nodes support a higher one")
-            cases.expect_equal(cluster.status(by)["feature_level_possible"], 1, f"possible with {numbers} of the old build")
+            refuses(by, f"node {numbers[0]} (node{numbers[0]}.test) runs version", *RAISE)
+            refuses(by, old_speaks, *RAISE)
+            refuses(by, old_speaks, *UNRELEASED)
+            cases.expect_equal(cluster.status(by)["feature_level_possible"], OLD, f"possible with {numbers} old")
 
     def nobody_knows_of_node_2():
         for by in (1, 3):
-            refuses(world.node(by), "node 2 (node2.test) is unreachable", "--to", "2")
+            refuses(world.node(by), "node 2 (node2.test) is unreachable", *RAISE)
             refuses(world.node(by), "node 2 (node2.test) is unreachable")
-        cases.expect_equal(cluster.status(world.node(1))["feature_level_possible"], 1, "possible with a node away")
+        cases.expect_equal(cluster.status(world.node(1))["feature_level_possible"], OLD, "possible with a node away")
 
     acknowledged = change_build(world, 1, TODAY)
     raise_is_refused(2, 3)
     acknowledged += change_build(world, 2, TODAY, nobody_knows_of_node_2)
     raise_is_refused(3)
-    acknowledged += change_build(world, 1, OLD)
+    acknowledged += change_build(world, 1, PREVIOUS)
     raise_is_refused(1, 3)
     acknowledged += change_build(world, 3, TODAY)
     raise_is_refused(1)
     acknowledged += change_build(world, 1, TODAY)
     result = world.settle(acknowledged, "up")
     cases.expect_equal(result.duplicates, 0, "duplicates")
-    wait_level(cluster, 1)
+    wait_level(cluster, OLD)
     return result.line()
 
 
@@ -108,32 +110,31 @@ def the_level_is_raised_under_load(world):
     cluster.settle()
     loads = cluster_world.Loads("raise", cluster.nodes)
     loads.wait_for(20)
-    for node in cluster.nodes:
-        cases.wait_until(lambda node=node: cluster.status(node)["feature_level_possible"] == RELEASED_LEVEL, 20,
-                         lambda node=node: f"possible with all nodes new: {cluster.status(node)['nodes']}")
-    advice = f"all nodes support {RELEASED_LEVEL}: `holdfast cluster raise-level`"
-    cases.expect(advice in world.node(3).cli("cluster", "status").stdout,
-                 "advice for people")
-    answer = json.loads(raised_by(world.node(2), "--to", "2", "--output", "json").stdout)
-    cases.expect_equal((answer["level"], answer["before"], answer["done"]), (2, 1, True), "level, before, done")
+    if UNRELEASED:
+        refuses(world.node(3), f"feature level {NEW} is not released yet", "--to", f"{NEW}")
+    else:
+        cases.wait_until(lambda: "holdfast cluster raise-level" in world.node(3).cli("doctor", check=False).stdout, 20,
+                         "doctor's advice")
+    answer = json.loads(raised_by(world.node(2), *RAISE, "--output", "json").stdout)
+    cases.expect_equal((answer["level"], answer["before"], answer["done"]), (NEW, OLD, True), "level, before, done")
     cases.expect_equal((answer["queue_groups"], answer["queue_groups_there"]),
                        (cluster_module.QUEUE_GROUPS, cluster_module.QUEUE_GROUPS), "queue groups, and those there")
-    wait_level(cluster, 2)
+    wait_level(cluster, NEW)
     loads.wait_for(20)
     loads.stop()
     refused = [text for load in loads.loads for text in load.refused]
     cases.expect(not refused and not any(load.broken for load in loads.loads), f"transactions failed: {refused[:3]}")
     result = world.settle(loads.acknowledged(), "raise")
     cases.expect_equal(result.duplicates, 0, "duplicates")
-    refuses(world.node(1), "the cluster is at feature level 2 already", "--to", "2")
-    refuses(world.node(1), "node 1 (node1.test) runs version", "--to", f"{LEVELS[TODAY] + 1}")
+    cases.expect("already" in raised_by(world.node(1), *RAISE).stdout, "the same command again")
+    refuses(world.node(1), "node 1 (node1.test) runs version", "--to", f"{NEW + 1}")
     return f"{result.line()}; equal replicas: {cluster.compare_replicas()}"
 
 
 def the_old_build_does_not_start(world):
     node = world.node(3)
     cases.expect_equal(node.terminate(), 0, "exit code of the stop")
-    node.program = OLD
+    node.program = PREVIOUS
     for _ in range(2):  # Nothing was changed by the first try.
         node.spawn()
         cases.expect_equal(node.wait(), 2, f"exit code of the old build:\n{node.log_tail()}")
@@ -151,14 +152,14 @@ def the_new_build_comes_back(world):
     loads.stop()
     result = world.settle(loads.acknowledged(), "back")
     cases.expect_equal(result.duplicates, 0, "duplicates")
-    wait_level(world.cluster, 2)
+    wait_level(world.cluster, NEW)
     return f"{result.line()}; equal replicas: {world.cluster.compare_replicas()}"
 
 
 def the_old_build_does_not_join(world):
     """The members' logs and its own name the levels; with the new build it is let in."""
     node = world.cluster.add(4)
-    node.program = OLD
+    node.program = PREVIOUS
     node.spawn()
     words = REFUSED_PEER.format(4)
     for one in (node, *world.cluster.nodes[:3]):
@@ -167,65 +168,14 @@ def the_old_build_does_not_join(world):
     late = world.node(1).cli("cluster", "join", "--node", "4", "--address", f"127.0.0.1:{world.cluster.ports[4]}",
                              "--reason", "a test", "--timeout", "3", check=False)
     cases.expect(late.returncode == 1 and "timed out: " in late.stderr, late.stdout + late.stderr)
-    refuses(world.node(2), "node 4 is unreachable", "--to", "3")
+    refuses(world.node(2), "node 4 is unreachable", "--to", f"{NEW + 1}")
     cases.expect_equal(node.terminate(), 0, "exit code of one that waits")
     node.program = TODAY
     node.start()
     cases.wait_until(lambda: world.cluster.members(node).get(4) == cluster_module.QUEUE_GROUPS + 1, 60,
                      lambda: f"node 4 votes everywhere: {world.cluster.members(node)}\n{node.log_tail()}")
     wait_whole(world.cluster)
-    wait_level(world.cluster, 2)
-    return f"equal replicas: {world.cluster.compare_replicas()}"
-
-
-def a_plain_raise_stops_at_the_oldest_build(world):
-    """At level 2 a node may still go back to the previous release, and --unreleased does not override that."""
-    cluster, asked, node = world.cluster, world.node(1), world.node(3)
-
-    def restart_with(program):
-        cases.expect_equal(node.terminate(), 0, "exit code of the stop")
-        node.program = program
-        node.start()
-        cases.wait_until(lambda: hear_each_other(cluster, 3, LEVELS[program]), 20, lambda: f"{cluster.status(asked)}")
-
-    restart_with(PREVIOUS)
-    refuses(asked, "the cluster is at feature level 2 already", "--unreleased")
-    refuses(asked, "supports feature levels 1 to 2: install a build that supports 3", "--to", "3", "--unreleased")
-    restart_with(LEVEL_3)
-    loads = cluster_world.Loads("newest", cluster.nodes)
-    loads.wait_for(10)
-    answer = json.loads(raised_by(asked, "--output", "json").stdout)
-    cases.expect_equal((answer["level"], answer["before"], answer["done"]), (3, 2, True), "level, before, done")
-    wait_level(cluster, 3)
-    loads.wait_for(10)
-    loads.stop()
-    result = world.settle(loads.acknowledged(), "newest")
-    cases.expect_equal(result.duplicates, 0, "duplicates")
-    equal = cluster.compare_replicas()
-    cases.expect_equal(node.terminate(), 0, "exit code of the stop")
-    node.program = PREVIOUS
-    node.spawn()
-    cases.expect_equal(node.wait(), 2, f"exit code of the previous build:\n{node.log_tail()}")
-    cases.expect("is at feature level 3, and this build supports 1 to 2" in node.said(), f"it said: {node.said()}")
-    return f"{result.line()}; equal replicas: {equal}"
-
-
-def only_the_unreleased_level_needs_a_flag(world):
-    asked, node = world.node(1), world.node(3)
-    node.program = LEVEL_3
-    node.start()
-    refuses(asked, "supports feature levels 1 to 3: install a build that supports 4", "--to", "4", "--unreleased")
-    cases.expect_equal(node.terminate(), 0, "exit code of the stop")
-    node.program = TODAY
-    node.start()
-    cases.wait_until(lambda: hear_each_other(world.cluster, 3, LEVELS[TODAY]), 20,
-                     lambda: f"{world.cluster.status(asked)}")
-    raised_by(asked)
-    wait_level(world.cluster, RELEASED_LEVEL)
-    if LEVELS[TODAY] > RELEASED_LEVEL:
-        refuses(asked, f"feature level {LEVELS[TODAY]} is not released yet")
-        raised_by(asked, "--unreleased")
-        wait_level(world.cluster, LEVELS[TODAY])
+    wait_level(world.cluster, NEW)
     return f"equal replicas: {world.cluster.compare_replicas()}"
 
 
@@ -235,10 +185,10 @@ def raised_in_time(cluster, leave, come_back, refusals):
     `refusals`: what a raise says that came too late."""
     asked = cluster.nodes[0]
     for _ in range(TRIES):
-        cases.wait_until(lambda: cluster.status(asked)["feature_level_possible"] == RELEASED_LEVEL, 20,
-                         lambda: f"all nodes speak {RELEASED_LEVEL}: {cluster.status(asked)}")
+        cases.wait_until(lambda: hear_each_other(cluster, 3, NEW), 20,
+                         lambda: f"all nodes speak {NEW}: {cluster.status(asked)}")
         leave()
-        run = raise_level(asked, "--to", "2")
+        run = raise_level(asked, *RAISE)
         if run.returncode == 0:
             return
         cases.expect(any(words in run.stderr for words in refusals), run.stdout + run.stderr)
@@ -258,7 +208,7 @@ def who_missed_the_raise_gets_nothing_with_the_old_build(options):
         start_upgraded(cluster)
         raised_without(cluster, 3)
         node = cluster.nodes[2]
-        node.program = OLD
+        node.program = PREVIOUS
         node.spawn()
         words = REFUSED_PEER.format(3)
         down = re.compile(f"event=peer_down .* peer=3 .*{words}")
@@ -270,12 +220,12 @@ def who_missed_the_raise_gets_nothing_with_the_old_build(options):
                              lambda one=one: f"the way to node 3 is refused too:\n{one.log_tail()}")
         node.wait_admin_service()
         cases.expect_equal(node.http("/readyz")[0], 503, "/readyz of who is refused")
-        cases.expect_equal(cluster.status(node)["feature_level"], 1, "the level as far as it knows")
+        cases.expect_equal(cluster.status(node)["feature_level"], OLD, "the level as far as it knows")
         cases.expect("event=foreign_level" not in node.log_text(), "it was sent what it must not hear")
         cases.expect_equal(node.terminate(), 0, "exit code of the stop")
         node.program = TODAY
         node.start()
-        wait_level(cluster, 2)
+        wait_level(cluster, NEW)
         return f"equal replicas: {cluster.compare_replicas()}"
 
 
@@ -286,7 +236,7 @@ def raised_behind_the_back_of(cluster, number):
     def go_back():
         mark = len(asked.log_text())
         node.kill()
-        node.program = OLD
+        node.program = PREVIOUS
         node.spawn()
         cases.wait_until(lambda: f"peer_accepted node=1 peer={number}" in asked.log_text()[mark:], 20,
                          lambda: f"it connects:\n{asked.log_tail()}", poll=0.005)
@@ -316,7 +266,7 @@ def no_group_waits_for_who_went_back_just_before(options):
             node.kill()
         node.program = TODAY
         node.start()
-        wait_level(cluster, 2)
+        wait_level(cluster, NEW)
         return f"it {'ended' if ended is not None else 'was refused'}; equal replicas: {cluster.compare_replicas()}"
 
 
@@ -327,7 +277,7 @@ def main():
                                            steady_leaders=False)
         with cluster_module.Cluster(3, node_options) as cluster, counter.story():
             for node in cluster.nodes:
-                node.program = OLD
+                node.program = PREVIOUS
             cluster.start()
             world = cluster_world.World(cluster, sink)
             counter.run("nodes of one build have nothing to raise", one_build_has_nothing_to_raise, world)
@@ -336,10 +286,6 @@ def main():
             counter.run("the old build does not start any more", the_old_build_does_not_start, world)
             counter.run("the new build comes back", the_new_build_comes_back, world)
             counter.run("the old build does not join", the_old_build_does_not_join, world)
-            counter.run("a plain raise stops at the oldest build", a_plain_raise_stops_at_the_oldest_build, world,
-                        tier=Tier.ALL)
-            counter.run("only the unreleased level needs a flag", only_the_unreleased_level_needs_a_flag, world,
-                        tier=Tier.ALL)
             if counter.failed:
                 cluster.print_logs()
         counter.run("who missed the raise gets nothing with the old build",

@@ -80,7 +80,7 @@ class Fleet:
         return self.nodes[number]
 
     def form(self, store_only=(), release=None, node_extra=""):
-        """`release`: the directory with the programs of a release, which has no admin_authority_file.
+        """`release`: the directory with the programs of a release.
         In `node_extra`, OWN_TLS stands for the node's certificate and key."""
         for number in (1, 2, 3):
             node = self.machine(number)
@@ -92,7 +92,6 @@ class Fleet:
             admin = f'admin_authority_file: "{node.directory}/admin-ca.pem"'
             if release:
                 node.install(release / "node/holdfastd")
-                admin = f'tls {{ {own} authority_file: "admin-ca.pem" }}'
             peers = " ".join(f'peers {{ node_id: {other} address: "{host(other)}" }}' for other in {1, 2, 3} - {number})
             node.config.write_text(
                 f'node_id: {number} hostname: "{host(number)}" data_dir: "data"\n'
@@ -100,7 +99,7 @@ class Fleet:
                 f'policy_file: "policy.textproto" storage {{ disk_reserve_bytes: {16 << 20} }} {node.options.overload}'
                 f'cluster {{ tls {{ {own} authority_file: "ca.pem" }} {peers} }}\n'
                 f'admin {{ tcp {{ address: "0.0.0.0:7027" {admin} }} }}\n'
-                + ("" if release else 'secrets_key_file: "secrets.key"\n')  # 0.1.0 lacks the field.
+                'secrets_key_file: "secrets.key"\n'
                 + ("store_only: true\n" if number in store_only else "") + node_extra.replace("OWN_TLS", own))
             node.spawn()
         self.wait_healthy()

@@ -1,20 +1,15 @@
-"""The builds of each feature level, and the steps that take a cluster from one level to another."""
+"""Today's build and a stand-in for the previous release, and the steps that take a cluster to another level."""
 
 import cases
 import emails
 import harness
 import released
 
-OLD = "node/holdfastd_level1"  # It speaks level 1 alone.
-PREVIOUS = "node/holdfastd_level2"  # It speaks levels 1 and 2, like release 0.2.0.
-LEVEL_3 = "node/holdfastd_level3"  # Levels 1 to 3, like release 0.3.0.
-LEVEL_4 = "node/holdfastd_level4"  # Levels 1 to 4, like release 0.4.0.
-LEVEL_5 = "node/holdfastd_level5"  # Levels 1 to 5, like release 0.5.0.
-LEVEL_6 = "node/holdfastd_level6"  # Levels 1 to 6, like release 0.6.0.
-LEVEL_7 = "node/holdfastd_level7"  # Levels 1 to 7, like release 0.7.0.
+PREVIOUS = "node/holdfastd_previous"
 TODAY = "node/holdfastd"
-LEVELS = {OLD: 1, PREVIOUS: 2, LEVEL_3: 3, LEVEL_4: 4, LEVEL_5: 5, LEVEL_6: 6, LEVEL_7: 7, TODAY: harness.NEWEST_LEVEL}
+LEVELS = {PREVIOUS: harness.MINIMUM_LEVEL, TODAY: harness.NEWEST_LEVEL}
 RELEASED_LEVEL = max(release.level for release in released.RELEASES.values())  # A higher one needs --unreleased.
+UNRELEASED = ("--unreleased",) if harness.NEWEST_LEVEL > RELEASED_LEVEL else ()
 READY_SECONDS = 60
 # The least that a node accepts, so that a history segment is sealed after 4 MiB.
 SMALL_HISTORY = "history { bytes_max: 67108864 }\n"
@@ -85,13 +80,11 @@ def wait_level(cluster, level):
         cases.expect_equal(node.metric("holdfast_feature_level"), level, f"the metric of {node.directory}")
 
 
-def start_upgraded(cluster, level=1):
-    """It began with the old build of that level and has the new one everywhere."""
+def start_upgraded(cluster):
+    """It began with the previous build and has the new one everywhere."""
     for node in cluster.nodes:
-        node.program = {highest: program for program, highest in LEVELS.items()}[level]
+        node.program = PREVIOUS
     cluster.start()
-    if level == LEVELS[TODAY]:
-        return
     for node in cluster.nodes:
         cases.expect_equal(node.terminate(), 0, "exit code of the stop")
         node.program = TODAY

@@ -24,7 +24,7 @@ import same_mail_relay
 from cases import expect, expect_equal
 from same_mail_outcome import Outcome
 
-RELEASE = released.EARLIER[-1]
+RELEASE = released.PREVIOUS
 LEVELS = (released.RELEASES[RELEASE].level, harness.NEWEST_LEVEL)
 COUNT = 1500  # Enough to reach every intended difference.
 REDRAWN_PERCENT_MAX = 2

@@ -31,7 +31,7 @@ import upgrades
 from cases import expect, expect_equal
 from upgrade_load import Client
 
-RELEASE = released.EARLIER[-1]
+RELEASE = released.PREVIOUS
 READERS = [f"reader{number}@people.test" for number in range(2000)]
 WARMING = ("10.231.0.2", "10.231.0.3")
 FIRST_DAY = 5000
@@ -151,7 +151,7 @@ class World:
         return self.mail_flows(self.nodes[number - 1])
 
     def raise_level(self):
-        upgrades.raised_by(self.node, *(["--unreleased"] if harness.NEWEST_LEVEL > upgrades.RELEASED_LEVEL else []))
+        upgrades.raised_by(self.node, *upgrades.UNRELEASED)
         upgrades.wait_level(self.site.cluster, harness.NEWEST_LEVEL)
         return self.mail_flows(self.node)
 

@@ -1,7 +1,6 @@
 """No credential for a provider leaves the cluster, however its use fails.
 
-Every credential contains MARKER, and the providers quote what they are sent. With `--release 0.5.0`, that release's
-node suffers the failures, and the current one then serves what it has stored.
+Every credential contains MARKER, and the providers quote what they are sent.
 """
 
 import base64
@@ -18,7 +17,6 @@ import admin_protos
 import cases
 import certs
 import connect_client
-import released
 import scripted_smtp
 from bulk_world import SECONDS, SENDER, World
 from cases import expect, expect_equal, wait_until
@@ -77,7 +75,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Site:
-    def __init__(self, stack, folder, programs=None):
+    def __init__(self, stack, folder):
         self.stack = stack
         certificate, key = certs.self_signed(folder)
         self.tls = certs.server_context(certificate, key)
@@ -85,8 +83,7 @@ class Site:
         self.web.posts, self.url = [], f"http://127.0.0.1:{self.web.server_port}"
         threading.Thread(target=self.web.serve_forever, daemon=True).start()
         stack.callback(self.web.shutdown)
-        enter = ("sh", "-c", 'shift; exec "$0" "$@"', str(programs)) if programs else ()
-        self.world = stack.enter_context(World(environment={"SSL_CERT_FILE": str(certificate)}, enter=enter, **RETRY))
+        self.world = stack.enter_context(World(environment={"SSL_CERT_FILE": str(certificate)}, **RETRY))
         self.node = self.world.node
         self.ids, self.mailing = {}, None
 
@@ -209,20 +206,6 @@ def stored_reasons_are_masked(site, methods):
     return expect_no_marker(site.outputs(methods), dict.fromkeys(described, "as [hidden]"))
 
 
-def a_releases_reasons_are_masked(site, methods):
-    site.fail({name: one for name, one in LOGIN_FAILURES.items() if name != "oauth-refused"}, str)
-    site.wait_until_ended()
-    site.world.wait_for(SENDER, len(site.ids) - 1)
-    expect(MARKER in site.events(), "that release shows no user name")
-    site.node.terminate()
-    earlier_mail = len(site.world.sink.records())
-    site.node.options.enter = ()
-    site.node.start()
-    site.node.wait_admin_service()
-    described = ("events", "webhooks", "Trace", "KeptList", "ActionList")
-    return expect_no_marker(site.outputs(methods, earlier_mail), dict.fromkeys(described, "[hidden]"))
-
-
 def doctor_advises_a_secret_for_the_user_name(site, _):
     right = base64.b64encode(f"\0{TOKEN}\0{TOKEN}".encode()).decode()
     host = site.provider({"AUTH": lambda session: None if session.last["AUTH"].endswith(right) else "535 5.7.8 no"})
@@ -246,20 +229,15 @@ def doctor_advises_a_secret_for_the_user_name(site, _):
 
 
 def main():
-    parser = cases.make_parser(__doc__)
-    parser.add_argument("--release", choices=["0.5.0"])
-    options = parser.parse_args()
-    counter = cases.Cases(options.only)
-    written_by = options.release and f"{released.programs(options.release)}/node/holdfastd"
-    chosen = [a_releases_reasons_are_masked] if written_by else [
-        no_failure_shows_a_credential, stored_reasons_are_masked, doctor_advises_a_secret_for_the_user_name]
+    counter = cases.from_arguments(__doc__)
+    chosen = [no_failure_shows_a_credential, stored_reasons_are_masked, doctor_advises_a_secret_for_the_user_name]
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
         folder = pathlib.Path(name)
         methods = [one for _, one in admin_protos.generate(folder) if admin_protos.role_of(one) == "VIEWER"]
 
         def run(case):
             with contextlib.ExitStack() as stack:
-                return case(Site(stack, folder, written_by), methods)
+                return case(Site(stack, folder), methods)
         for case in chosen:
             counter.run(case.__name__.replace("_", " "), run, case)
     return counter.finish()

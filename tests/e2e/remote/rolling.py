@@ -5,7 +5,6 @@
 
 import contextlib
 import pathlib
-import shutil
 import smtplib
 import subprocess
 import sys
@@ -19,6 +18,7 @@ import fleet as fleet_module
 import harness
 import postfix
 import released
+import upgrades
 from cases import expect, expect_equal
 from fleet import Load, host, link_hosts, upgrade_command
 
@@ -192,25 +192,13 @@ def a_dead_node_is_replaced(fleet):
 
 
 def a_release_is_upgraded(fleet):
-    # Stands in for `ssh HOST holdfast node restart` and systemd.
-    systemctl = fleet.home / "systemctl"
-    systemctl.write_text('#!/bin/sh\npid=$(cat pid); touch again; kill $pid; tail --pid $pid -f /dev/null\n')
-    systemctl.chmod(0o755)
-    shutil.copy(harness.find_binary("ops/cli/holdfast"), fleet.home / "cli")
-    restart = "cd {host} && PATH=$OLDPWD:$PATH cli --socket data/admin.sock node restart --service x --expect-version "
-    command = upgrade_command(fleet)
-    fleet.operate(*command, code=1, says="add --no-lock")
-    fleet.operate(*command, "--no-lock", code=1, says="cannot restart itself")
-    fleet.operate(*command, "--no-lock", "--restart", restart + "9.9", code=1, says="is installed, not 9.9")
-    expect_equal(drains(fleet), [0, 0, 0], "drains")
-    level = max(release.level for release in released.RELEASES.values())
     with Load(fleet, "release") as load, smtp_source(fleet):
-        fleet.operate(*command, "--no-lock", "--restart", restart + "{version}", says="done: 3 nodes restarted")
-        fleet.operate("cluster", "raise-level", "--reason", "upgraded", says=f"level {level}")
+        fleet.operate(*upgrade_command(fleet), says="done: 3 nodes restarted")
+        fleet.operate("cluster", "raise-level", "--reason", "upgraded", *upgrades.UNRELEASED, says="is now at")
         fleet.wait_healthy()
         fleet.operate(*RESTART, says="done: 3 nodes restarted")
     fleet.nodes[1].install(fleet.release / "node/holdfastd")
-    fleet.operate(*RESTART, code=1, says=f"does not support the cluster's feature level {level}")
+    fleet.operate(*RESTART, code=1, says=f"does not support the cluster's feature level {harness.NEWEST_LEVEL}")
     return load.verify()
 
 

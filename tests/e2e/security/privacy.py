@@ -15,7 +15,6 @@ import sys
 
 import bulk_world
 import cases
-import harness
 import reports_world
 import scripted_smtp
 import upgrades
@@ -246,7 +245,7 @@ def a_webhooks_url_is_encrypted():
 class Level7World(bulk_world.World):
     def add_api(self, node):
         super().add_api(node)
-        node.program = upgrades.LEVEL_7
+        node.program = upgrades.PREVIOUS
 
 
 def raising_the_level_encrypts_a_stored_url():
@@ -260,7 +259,7 @@ def raising_the_level_encrypts_a_stored_url():
         node.cli("webhook", "rotate", "crm")
         expect_posted(world, hook, f"/{TOKEN}", "before@people.test")
         expect("backup.holdfast" in files_with_token(world), "at level 7, the URL stays where 0.7.0 reads it")
-        upgrades.raised_by(node, *(["--unreleased"] if harness.NEWEST_LEVEL > upgrades.RELEASED_LEVEL else []))
+        upgrades.raised_by(node, *upgrades.UNRELEASED)
         wait_until(lambda: "backup.holdfast" not in files_with_token(world), SECONDS, "the URL is encrypted", poll=0.3)
         expect_posted(world, hook, f"/{TOKEN}", "after@people.test")
 

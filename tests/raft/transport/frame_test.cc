@@ -21,73 +21,6 @@
 namespace holdfast::raft {
 namespace {
 
-// A node of release 0.1.0, which supports only gRPC.
-class OldNode final : public peer::Peer::Service {
- public:
-  explicit OldNode(const std::shared_ptr<grpc::ServerCredentials>& credentials) {
-    grpc::ServerBuilder builder;
-    builder.AddListeningPort("127.0.0.1:0", credentials, &port_);
-    builder.RegisterService(this);
-    server_ = builder.BuildAndStart();
-  }
-  ~OldNode() override { server_->Shutdown(std::chrono::system_clock::now()); }
-
-  grpc::Status Talk(grpc::ServerContext*,
-                    grpc::ServerReaderWriter<peer::Packet, peer::Packet>* stream) override {
-    peer::Packet packet;
-    if (!stream->Read(&packet)) return grpc::Status::CANCELLED;
-    peer::Hello* hello = packet.mutable_hello();
-    hello->set_to_node_id(hello->node_id());
-    hello->set_node_id(1);
-    stream->Write(packet);
-    while (stream->Read(&packet)) messages_ += packet.frame().messages_size();
-    return grpc::Status::OK;
-  }
-  std::string address() const { return "127.0.0.1:" + std::to_string(port_); }
-  int messages() const { return messages_; }
-
- private:
-  int port_ = 0;
-  std::atomic<int> messages_{0};
-  std::unique_ptr<grpc::Server> server_;
-};
-
-std::string Content(const std::string& file) {
-  std::stringstream content;
-  content << std::ifstream(file).rdbuf();
-  return content.str();
-}
-
-// A null `authority` means plain text.
-void ExpectReached(TestAuthority* authority) {
-  std::shared_ptr<grpc::ServerCredentials> credentials = grpc::InsecureServerCredentials();
-  if (authority != nullptr) {
-    const PeerTlsFiles files = authority->Certify("holdfast://c1/node/1");
-    grpc::SslServerCredentialsOptions tls(
-        GRPC_SSL_REQUEST_AND_REQUIRE_CLIENT_CERTIFICATE_AND_VERIFY);
-    tls.pem_root_certs = Content(files.authority_file);
-    tls.pem_key_cert_pairs.push_back({Content(files.key_file), Content(files.certificate_file)});
-    credentials = grpc::SslServerCredentials(tls);
-  }
-  const OldNode old(credentials);
-  RecordingPeer peer;
-  GrpcTransportOptions options = LoopbackOptions(2, authority);
-  options.peers = {{NodeId(1), old.address()}};
-  const std::unique_ptr<GrpcTransport> transport = StartTransport(options, peer);
-  ASSERT_TRUE(AwaitConnected(*transport));
-  transport->Send(NodeId(1), GroupId(1), Heartbeat(1));
-  transport->Send(NodeId(1), GroupId(1), AppendOf(1, 1000));
-  Mutex mutex;
-  CondVar changed;
-  EXPECT_TRUE(AwaitTrue(mutex, changed, [&] { return old.messages() == 2; }));
-}
-
-TEST(FrameTest, ANodeThatKnowsNoFramesIsReachedByGrpc) {
-  ExpectReached(nullptr);
-  TestAuthority authority;
-  ExpectReached(&authority);
-}
-
 TEST(FrameTest, AnAuthorityNeedNotBeARoot) {
   const TestAuthority root;
   TestAuthority authority(&root);
@@ -169,7 +102,7 @@ TEST_F(FramePortTest, AFrameOverTheBoundIsNotAwaited) {
   ExpectServed();
 }
 
-TEST_F(FramePortTest, OverloadIsNotTakenForAnOldNode) {
+TEST_F(FramePortTest, AFullServerClosesFurtherConnections) {
   RecordingPeer peer;
   GrpcTransportOptions options = LoopbackOptions(1, nullptr);
   options.server_threads_max = 2;  // The minimum for gRPC.
@@ -180,8 +113,7 @@ TEST_F(FramePortTest, OverloadIsNotTakenForAnOldNode) {
     EXPECT_EQ(one.Hear(kPlain.size()), kPlain);
   }
   RawClient raw_client(*full);
-  raw_client.Say(kPlain);
-  EXPECT_EQ(raw_client.HearAll(), kPlain);
+  EXPECT_EQ(raw_client.HearAll(), "");
 }
 
 TEST_F(FramePortTest, HalfAPreambleIsClosed) {

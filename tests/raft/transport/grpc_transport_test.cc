@@ -124,19 +124,20 @@ TEST(GrpcTransportTest, StolenIdIsRefused) {
   const auto stub = peer::Peer::NewStub(
       grpc::CreateChannel(AddressOf(*server), grpc::experimental::TlsCredentials(tls)));
   grpc::ClientContext context;
-  const auto stream = stub->Talk(&context);
-  peer::Packet packet;
-  peer::Hello* hello = packet.mutable_hello();
+  peer::FetchRequest request;
+  request.set_format(1);
+  peer::Hello* hello = request.mutable_hello();
   hello->set_format(1);
   hello->set_protocol_min(1);
   hello->set_protocol_max(1);
   hello->set_cluster_id("c1");
   hello->set_node_id(2);
   hello->set_to_node_id(1);
-  hello->set_kind(peer::STREAM_CONTROL);
+  hello->set_kind(peer::STREAM_FETCH);
   hello->set_host("timers");
-  EXPECT_TRUE(stream->Write(packet));
-  EXPECT_FALSE(stream->Read(&packet));
+  const auto stream = stub->Fetch(&context, request);
+  peer::FetchPiece piece;
+  EXPECT_FALSE(stream->Read(&piece));
   const grpc::Status status = stream->Finish();
   EXPECT_EQ(status.error_code(), grpc::StatusCode::PERMISSION_DENIED);
   const std::string reason =

@@ -144,13 +144,14 @@ class KeyNode final : public NodeInside, private smtp::AdmissionPolicy, public n
       : FakePeers(node.voters()),
         node_(node),
         gate_(node::TimingSettings(), level_, node.clock()),
-        groups_({node.host(), node.store(), *this, node.clock(), node.id()}, {}),
+        groups_({node.host(), node.store(), *this, node.clock(), node.id(), guard_, level_}, {}),
         path_({node::TestEnv(groups_, policy_, node.clock(), health_), leaders_, metrics_},
               node.id(), 64 << 20, node.life() << 20),
         keys_({node::TestEnv(groups_, *this, node.clock(), node.id(), kGroups), kKeepFor}) {
     for (uint32_t group = 0; group <= kGroups; ++group) {
       machines_.emplace_back(node, GroupId{group}, account, counts, trusts_lookup);
     }
+    level_.Agree(node::kMinimumLevel);
     health_.disk().BeginLook();
     health_.disk().EndLook(uint64_t{1} << 40, 0);
   }
@@ -218,9 +219,9 @@ class KeyNode final : public NodeInside, private smtp::AdmissionPolicy, public n
   void RaiseVersion(GroupId group) {
     if (!groups_.LeaderOf(group).here) return;
     const uint32_t version = *queue::ReadStateVersion(node::GroupReader(*groups_.Rows(group)));
-    if (version >= queue::kIdempotencyStateVersion) return;
+    if (version >= node::kMinimumLevel) return;
     command::Command command;
-    command.mutable_raise_state_version()->set_version(queue::kIdempotencyStateVersion);
+    command.mutable_raise_state_version()->set_version(node::kMinimumLevel);
     groups_.ProposeEncodedHere(group, {*queue::EncodeCommand(command), {}}, [](const auto&) {});
   }
 

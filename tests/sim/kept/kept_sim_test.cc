@@ -147,7 +147,7 @@ class KeptReplica final : public NodeInside, private raft::StateMachine, public 
         forgets_copies_(forgets_copies),
         env_(node::TestEnv(*this, node.apply_context(), health_, level_, node.clock(), policy_, 1)),
         sweeper_(env_) {
-    level_.Agree(queue::kKeptStateVersion);
+    level_.Agree(node::kMinimumLevel);
   }
 
   raft::StateMachine& Machine(GroupId) override { return *this; }  // Group 0 gets no commands.
@@ -292,9 +292,8 @@ class KeptSim {
     const std::unique_ptr<raft::StateReader> state = node.store().Reader(kKeptGroup);
     const node::GroupReader rows(*state);
     command::Command command;
-    const uint32_t version = upgrades_ && loop_.now() > absl::Seconds(10)
-                                 ? queue::kDeadLetterStateVersion
-                                 : queue::kKeptStateVersion;
+    const uint32_t version = upgrades_ && loop_.now() < absl::Seconds(10) ? queue::kKeptStateVersion
+                                                                          : node::kMinimumLevel;
     if (*queue::ReadStateVersion(rows) < version) {
       command.mutable_raise_state_version()->set_version(version);
       return Propose(command);

@@ -194,7 +194,7 @@ class MailingReplica final : public NodeInside, public node::FakeGroups {
   MailingReplica(HostNode& node, const MailingWorld& world) : node_(node), world_(world) {
     // Group 0 gets no commands.
     for (uint32_t i = 0; i <= kMailingGroups; ++i) machines_.emplace_back(node, GroupId(i), world);
-    level_.Agree(queue::kMailingStateVersion);
+    level_.Agree(node::kMinimumLevel);
     health_.disk().BeginLook();
     health_.disk().EndLook(uint64_t{1} << 40, 0);
   }

@@ -34,8 +34,7 @@ using queue::QueueId;
 class MailingSim {
  public:
   MailingSim(uint64_t seed, MailingCoverage& coverage, MailingFault fault = MailingFault::kNone)
-      : version_(seed % 2 == 0 ? queue::kCampaignPartsStateVersion : queue::kMailingStateVersion),
-        rng_(seed),
+      : rng_(seed),
         checker_(
             voters_, [this](NodeId id) -> const raft::SimImage& { return NodeOf(id).durable(); },
             [this](NodeId id) -> const raft::SimImage& { return NodeOf(id).disk().now(); },
@@ -140,9 +139,9 @@ class MailingSim {
     const MailingNodeRows rows(node);
     const absl::Time now = node.clock().Now();
     for (uint32_t i = 1; i <= kMailingGroups; ++i) {
-      if (*queue::ReadStateVersion(rows.Of(GroupId(i))) < version_) {
+      if (*queue::ReadStateVersion(rows.Of(GroupId(i))) < node::kMinimumLevel) {
         command::Command raise;
-        raise.mutable_raise_state_version()->set_version(version_);
+        raise.mutable_raise_state_version()->set_version(node::kMinimumLevel);
         return Propose(GroupId(i), {raise, {}});
       }
       if (node.host().LeadershipOf(GroupId(i)).leading) Deliver(node, GroupId(i), rows, now);
@@ -345,7 +344,7 @@ class MailingSim {
     }
     world_.coverage.in_doubt += status->stats.in_doubt();
     const QueueId mailing = *QueueId::Parse(id);
-    if (version_ < queue::kCampaignPartsStateVersion || status->state.batches() == 0) return;
+    if (status->state.batches() == 0) return;
     const auto page =
         queue::ListFailures(account_.readers(), mailing, accepted, "", /*with_cancelled=*/true);
     // Each mailing has a damaged batch, which a cancellation may drop without failure rows.
@@ -392,7 +391,6 @@ class MailingSim {
   }
 
   const std::vector<NodeId> voters_ = {NodeId(1), NodeId(2), NodeId(3)};
-  const uint32_t version_;
   Random rng_;
   SimLoop loop_;
   SimTrace trace_{loop_, false};

@@ -24,7 +24,7 @@ class SituationSim final : DefaultCluster, RemoteScript {
     remotes_.Add({});  // For DSNs.
     remotes_.Follow(*this);
     run_.refusals.resize(situation.limits.size());
-    MakeNodes(kPolicy, node::kBuildLevels.max, raft::GroupHostOptions());
+    MakeNodes(kPolicy, raft::GroupHostOptions());
   }
   ~SituationSim() override { StopAll(); }
 

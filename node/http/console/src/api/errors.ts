@@ -42,7 +42,7 @@ export class FieldError extends Error {
   }
 }
 
-/** Absent for errors without a field or remedy, and from nodes of release 0.4.0. */
+/** Absent for errors without a field or remedy. */
 function detailOf(error: unknown): ErrorDetail | undefined {
   return error instanceof ConnectError ? error.findDetails(ErrorDetailSchema)[0] : undefined;
 }

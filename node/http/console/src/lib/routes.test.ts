@@ -14,12 +14,3 @@ test("a route keeps any parameter", () => {
 test("an address cannot add a search criterion", () => {
   assert.equal(searchText({ to: '"a" status:held', tag: "" }), 'to:"\\"a\\" status:held"');
 });
-
-test("the links of the former policy page lead to the settings", () => {
-  for (const [old, present] of Object.entries({
-    "#/policy": "#/settings?tab=text",
-    "#/policy?tab=history&version=2": "#/settings?tab=history&version=2",
-    "#/settings?tab=routes": "#/settings",
-  }))
-    assert.deepEqual(parseRoute(old), parseRoute(present));
-});

@@ -9,9 +9,6 @@ export interface Route {
 export function parseRoute(hash: string): Route {
   const [, page = "", query = ""] = /^#?\/?([^?]*)\??(.*)$/s.exec(hash) ?? [];
   const params = Object.fromEntries(new URLSearchParams(query));
-  // Links of 0.5.0.
-  if (page === "policy") return { page: "settings", params: { tab: "text", ...params } };
-  if (page === "settings" && params.tab === "routes") delete params.tab;
   return { page, params };
 }
 

@@ -21,7 +21,7 @@ export function useQueued(queueId: string, enabled: boolean) {
     const told = why.error
       ? undefined
       : why.data?.destinations.find((one) => one.destination === destination);
-    // A leader of an older release sends neither limits nor delays.
+    // The group's leader may not have answered.
     if (told?.limits.length) return told.delay;
     return entry?.destination === destination ? entry.delay : undefined;
   }

@@ -12,7 +12,6 @@ import { Card, type Column, Copyable, Loaded, Notice, Table, Text } from "@/ui";
 import { labelOf } from "./describe";
 import { Summary } from "./Summary";
 
-const MEMBER_SETTINGS_LEVEL = 5;
 const COMMANDS =
   "holdfast export > cluster.textproto\n$EDITOR cluster.textproto\nholdfast apply cluster.textproto";
 
@@ -136,14 +135,8 @@ function NodeCards({ nodes, reports }: { nodes: ClusterNode[]; reports: MemberRe
   );
 }
 
-function Instructions({ featureLevel }: { featureLevel: number }) {
+function Instructions() {
   if (!useMayCall(Members.method.memberSet)) return null;
-  if (featureLevel < MEMBER_SETTINGS_LEVEL)
-    return (
-      <Notice>
-        Below feature level {MEMBER_SETTINGS_LEVEL}, ports are set in each node's file.
-      </Notice>
-    );
   return (
     <Card title="Open, move or close a port" note="On the command line of any node">
       <p>
@@ -159,16 +152,12 @@ export function Ports() {
   const list = useRead(Members.method.memberList, {});
   return (
     <Loaded query={useRead(Admin.method.clusterStatus, {})}>
-      {({ nodes, featureLevel }) => (
+      {({ nodes }) => (
         <>
-          {featureLevel < MEMBER_SETTINGS_LEVEL ? (
-            <NodeCards nodes={nodes} reports={[]} />
-          ) : (
-            <Loaded query={list}>
-              {({ reports }) => <NodeCards nodes={nodes} reports={reports} />}
-            </Loaded>
-          )}
-          <Instructions featureLevel={featureLevel} />
+          <Loaded query={list}>
+            {({ reports }) => <NodeCards nodes={nodes} reports={reports} />}
+          </Loaded>
+          <Instructions />
         </>
       )}
     </Loaded>

@@ -18,7 +18,6 @@ import upgrades
 from cases import expect_equal, wait_until
 from roll_features import SECONDS
 
-LEVEL = 4
 IMPORTED, ORDERED = "mail.shop.test", "relay.test"
 
 
