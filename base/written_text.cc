@@ -6,8 +6,8 @@
 #include <optional>
 #include <utility>
 
+#include "base/saved_text.h"
 #include "base/text.h"
-#include "base/utf16.h"
 #include "base/utf8.h"
 
 namespace holdfast {
@@ -17,11 +17,6 @@ constexpr size_t kProblemsMax = 20;
 constexpr uint32_t kReplacementCharacter = 0xFFFD;
 constexpr uint32_t kEndOfDosFile = 0x1A;
 constexpr uint32_t kFullWidthNumberSign = 0xFF03;
-
-bool IsUtf32(std::string_view bytes) {
-  using std::string_view_literals::operator""sv;
-  return bytes.starts_with("\xFF\xFE\0\0"sv) || bytes.starts_with("\0\0\xFE\xFF"sv);
-}
 
 // CR LF becomes LF, and CR alone where no line ends otherwise: in a comment it would make one of
 // all that follows.
@@ -82,7 +77,7 @@ class Reader {
     if (quote != 0) return String(quote, /*plain=*/false);
     Next();
     if (point < 0x80) {
-      if (point != kEndOfDosFile) Put(point);
+      if (point != kEndOfDosFile) result_.text += last_;
     } else if (IsWideBlank(point)) {
       result_.text.push_back(' ');
     } else if (point > 0xFF00 && point < 0xFF5F) {
@@ -94,13 +89,9 @@ class Reader {
 
   void Comment() {
     Next();
-    Put('#');
-    while (at_ < text_.size() && text_[at_] != '\n') {
-      const uint32_t point = Peek();
-      const auto byte = static_cast<unsigned char>(text_[at_]);
-      Next(/*in_comment=*/true);
-      Put(point == kReplacementCharacter && last_.size() == 1 ? FromWindows1252(byte) : point);
-    }
+    const size_t begin = at_;
+    while (at_ < text_.size() && text_[at_] != '\n') Next(/*in_comment=*/true);
+    result_.text += '#' + ReadableComment(text_.substr(begin, at_ - begin));
   }
 
   // To the quote that ends it, or to the end of the line, of which the parser tells.
@@ -116,11 +107,10 @@ class Reader {
         result_.text.push_back(quote);
         return;
       }
-      Put(point);
+      result_.text += last_;
       if (point != '\\' || at_ >= text_.size() || text_[at_] == '\n') continue;
-      const uint32_t escaped = Peek();
       Next();
-      Put(escaped);
+      result_.text += last_;
     }
   }
 
@@ -157,8 +147,6 @@ class Reader {
     column_ = 0;
   }
 
-  void Put(uint32_t point) { AppendUtf8(point, &result_.text); }
-
   void Problem(std::string text) {
     if (result_.problems.size() < kProblemsMax) {
       result_.problems.push_back({line_, column_, std::move(text)});
@@ -177,14 +165,9 @@ class Reader {
 }  // namespace
 
 WrittenText ReadWrittenText(std::string_view bytes) {
-  if (IsUtf32(bytes)) {
-    return {"", {{0, 0, "is saved as UTF-32: save it with the encoding UTF-8"}}};
-  }
-  std::string text = FromUtf16(bytes).value_or(std::string(bytes));
-  constexpr std::string_view kMark = "\xEF\xBB\xBF";
-  if (text.starts_with(kMark)) text.erase(0, kMark.size());
-  text = WithLineFeeds(text);
-  return Reader(text).Read();
+  SavedText saved = DecodeSavedText(bytes, SavedFormat::kConfiguration);
+  if (!saved.problem.empty()) return {"", {{0, 0, std::move(saved.problem)}}};
+  return Reader(WithLineFeeds(saved.text)).Read();
 }
 
 std::string OddCharacterIn(std::string_view text) {

@@ -50,8 +50,8 @@ TEST(WrittenTextTest, EncodingsAndLineEndsOfOtherSystems) {
   EXPECT_EQ(Read(Utf16(u"\uFEFF# \U0001F600", true)), "# \U0001F600");
   EXPECT_EQ(Read("host: \"a\"  # über\rport: 25\r"), kPlain) << "no comment to the end of the file";
   EXPECT_EQ(Read("a: 1\r\n\x1A"), "a: 1\n");
-  EXPECT_EQ(Read("\xFF\xFE\0\0a\0\0\0"s),
-            "0:0: is saved as UTF-32: save it with the encoding UTF-8\n");
+  EXPECT_EQ(Read("\xFF\xFE\0\0a\0\0\0"s), "a");
+  EXPECT_EQ(Read(Utf16(u"\uFEFFa: 1", true) + "\n"), "a: 1") << "appended by `echo`";
 }
 
 TEST(WrittenTextTest, ARemovedCharacterDoesNotSplitALineEnd) {

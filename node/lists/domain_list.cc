@@ -48,7 +48,7 @@ class DomainFileReader {
   explicit DomainFileReader(DomainPairs pairs) : pairs_(pairs) {}
 
   DomainFile Read(std::string_view bytes) && {
-    const std::string text = DecodeListText(bytes, &file_.problems);
+    const std::string text = DecodeListText(bytes, SavedFormat::kAddressList, &file_.problems, &file_.notes);
     pairs_ == DomainPairs::kDomains ? ReadWords(text) : ReadTable(text);
     wildcards_.Note("entries for all domains or for subdomains were skipped", &file_.notes,
                     "list each domain, or give its parent a profile with include_subdomains");
@@ -151,9 +151,6 @@ class DomainFileReader {
     std::array<std::string, kDomainFields> fields;
     for (size_t i = 0; i < kDomainFields; ++i) {
       if (columns_[i] && *columns_[i] < cells.size()) fields[i] = cells[*columns_[i]];
-      if (IsUtf8(fields[i])) continue;
-      return file_.problems.Add(
-          line, format("{} is not valid UTF-8; save the file as UTF-8", ListExcerpt(fields[i])));
     }
     std::string_view key = fields[0];
     const bool has_colon = key.ends_with(':');  // As in Exim's files.

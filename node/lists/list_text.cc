@@ -7,7 +7,6 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
-#include "base/utf16.h"
 #include "base/utf8.h"
 #include "smtp/protocol/written_address.h"
 
@@ -18,14 +17,6 @@ constexpr std::string_view kByteOrderMark = "\uFEFF";
 
 // An earlier conversion has lost a letter, so the address would never match.
 bool HasReplacementCharacter(std::string_view text) { return text.contains("\uFFFD"); }
-
-// nullopt: it is not UTF-16.
-std::optional<std::string> DecodeUtf16(std::string_view bytes, ListProblems* problems) {
-  std::optional<std::string> text = FromUtf16(bytes);
-  if (!text || bytes.size() % 2 == 0) return text;
-  problems->Add(0, "the UTF-16 text ends in the middle of a character; copy the file again");
-  return "";
-}
 
 }  // namespace
 
@@ -41,34 +32,7 @@ void LineCount::Note(std::string_view what, std::vector<std::string>* notes,
       format("{}: {}, from line {}{}{}", what, count_, first_, advice.empty() ? "" : "; ", advice));
 }
 
-std::string DecodeSavedText(std::string_view bytes, bool* guessed, ListProblems* problems) {
-  *guessed = false;
-  std::optional<std::string> text = DecodeUtf16(bytes, problems);
-  if (!text && IsUtf8(bytes)) text = bytes;
-  if (text)
-    return text->starts_with(kByteOrderMark) ? text->substr(kByteOrderMark.size())
-                                             : *std::move(text);
-  size_t utf8_line = 0;
-  size_t other_line = 0;
-  for (ListLines lines(bytes); (utf8_line == 0 || other_line == 0) && lines.Next();) {
-    const std::string_view line = lines.line();
-    if (std::all_of(line.begin(), line.end(), [](char c) { return (c & 0x80) == 0; })) continue;
-    size_t& first = IsUtf8(line) ? utf8_line : other_line;
-    if (first == 0) first = lines.number();
-  }
-  if (utf8_line != 0 || bytes.starts_with(kByteOrderMark)) {
-    problems->Add(other_line,
-                  "this line is not in UTF-8, but other parts of the file are; correct it, and "
-                  "save the file as UTF-8");
-    return "";
-  }
-  *guessed = true;
-  std::string converted;
-  for (const char c : bytes) AppendUtf8(FromWindows1252(static_cast<unsigned char>(c)), &converted);
-  return converted;
-}
-
-std::string DecodeListText(std::string_view bytes, ListProblems* problems,
+std::string DecodeListText(std::string_view bytes, SavedFormat saved_as, ListProblems* problems,
                            std::vector<std::string>* notes) {
   if (bytes.starts_with("PK\x03\x04") || bytes.starts_with("\xD0\xCF\x11\xE0")) {
     problems->Add(0,
@@ -76,17 +40,15 @@ std::string DecodeListText(std::string_view bytes, ListProblems* problems,
                   "it as \"CSV UTF-8\"");
     return "";
   }
-  bool guessed = false;
-  const std::optional<std::string> converted =
-      notes == nullptr ? DecodeUtf16(bytes, problems) : DecodeSavedText(bytes, &guessed, problems);
-  const std::string_view source = converted ? std::string_view(*converted) : bytes;
-  if (source.contains('\0')) {
-    problems->Add(0,
-                  "this is not a text file in UTF-8 or UTF-16; use the source of a Postfix map "
-                  "instead of its .db file, and save a spreadsheet as CSV");
-    return "";
-  }
-  if (guessed) {
+  const SavedText saved = DecodeSavedText(bytes, saved_as);
+  const std::string_view source = saved.text;
+  if (saved.is_binary) {
+    problems->Add(0, saved.problem +
+                         "; use the source of a Postfix map instead of its .db file, and save a "
+                         "spreadsheet as CSV");
+  } else if (!saved.problem.empty()) {
+    problems->Add(saved.line, saved.problem);
+  } else if (saved.is_windows_1252 && notes != nullptr) {
     notes->emplace_back(
         "the file is not in UTF-8 and was read as Windows-1252; if accented letters come out "
         "wrong, save it as \"CSV UTF-8\"");

@@ -13,6 +13,8 @@
 
 #include "base/status.h"
 
+#include "base/saved_text.h"
+
 namespace holdfast::lists {
 
 // How problems and notes name the reader's options.
@@ -67,15 +69,10 @@ class LineCount {
 
 inline constexpr std::string_view kInvisibleNote = "invisible characters were removed from entries";
 
-// Converts UTF-16 and Windows-1252 to UTF-8, and removes a leading byte order mark. `*guessed` says
-// that Windows-1252 was assumed. The result is empty, with a problem, if the encoding is mixed.
-std::string DecodeSavedText(std::string_view bytes, bool* guessed, ListProblems* problems);
-
-// Converts UTF-16 to UTF-8, CRLF and CR to LF, and non-breaking spaces to spaces, and removes byte
-// order marks. With `notes`, other encodings are treated as by DecodeSavedText(), and a guess is
-// noted. Without, their bytes stay, and matter only in an address. The result is empty, with a
-// problem, if the file is not text.
-std::string DecodeListText(std::string_view bytes, ListProblems* problems,
+// DecodeSavedText(), and converts CRLF and CR to LF, and non-breaking spaces to spaces. `notes` is
+// told if the file was read as Windows-1252. The result is empty, with a problem, if the file is
+// refused.
+std::string DecodeListText(std::string_view bytes, SavedFormat saved_as, ListProblems* problems,
                            std::vector<std::string>* notes = nullptr);
 
 // Iterates over the lines of decoded text. Lifetime: the text outlives it.

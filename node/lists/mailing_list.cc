@@ -93,7 +93,7 @@ class MailingListReader {
       : options_(options), list_(*list) {}
 
   ListProblems Read(std::string_view bytes, const std::function<void(const MailingRow&)>& take) && {
-    text_ = DecodeListText(bytes, &problems_, &list_.notes);
+    text_ = DecodeListText(bytes, SavedFormat::kAddressTable, &problems_, &list_.notes);
     if (!problems_.empty() || !FindLayout() || !FindAddressColumn()) return std::move(problems_);
     if (layout_.header.empty()) list_.columns[list_.address_column] = "email";
     for (size_t i = 0; i < list_.columns.size(); ++i) {

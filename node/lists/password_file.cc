@@ -135,7 +135,7 @@ PasswordEntry ReadAccount(std::string_view line, const PasswordFileOptions& opti
 std::vector<PasswordEntry> ReadPasswordFile(std::string_view bytes,
                                             const PasswordFileOptions& options,
                                             ListProblems* problems) {
-  const std::string text = DecodeListText(bytes, problems);
+  const std::string text = DecodeListText(bytes, SavedFormat::kCommentLines, problems);
   std::vector<PasswordEntry> entries;
   std::map<std::string, size_t> first_lines;
   for (ListLines lines(text); lines.NextEntry();) {
@@ -151,10 +151,8 @@ std::vector<PasswordEntry> ReadPasswordFile(std::string_view bytes,
 }
 
 std::map<std::string, uint64_t> ReadUserIds(std::string_view bytes) {
-  ListProblems ignored;
-  const std::string text = DecodeListText(bytes, &ignored);
   std::map<std::string, uint64_t> ids;
-  for (ListLines lines(text); lines.NextEntry();) {
+  for (ListLines lines(bytes); lines.NextEntry();) {
     const AccountFields fields = absl::StrSplit(ToAbsl(lines.line()), ':');
     uint64_t id = 0;
     if (fields.size() > 2 && absl::SimpleAtoi(fields[2], &id)) ids.emplace(Trimmed(fields[0]), id);

@@ -69,7 +69,7 @@ TEST(RecipientFileTest, EachFormatIsReadInEachEncodingAndWithEachLineEnd) {
       for (const char c : file) text += c == '\n' ? line_end : std::string_view(&c, 1);
       for (const std::string& bytes :
            {text, format("\xEF\xBB\xBF{}", text), format("\xFF\xFE{}", AsUtf16(text, true)),
-            format("\xFE\xFF{}", AsUtf16(text, false)), AsUtf16(text, true)}) {
+            format("\xFE\xFF{}", AsUtf16(text, false))}) {
         EXPECT_EQ(RecipientsIn(bytes), kAnnaAndBen) << file;
       }
     }
@@ -85,7 +85,7 @@ TEST(RecipientFileTest, MalformedAndAmbiguousLinesAreReportedByNumber) {
            {"a@a.example\nb@a.example, c@a.example\n", "2: the line has several addresses"},
            {"a@a.example\nb@a.example,c@a.example\n", "2: `b@a.example` is followed by `,`"},
            {"a@a.example OK\n b@a.example OK\n", "2: the line begins with a blank"},
-           {"a@a.example\nj\xF6rg@a.example\n", "2: `j?rg@a.example` is not valid UTF-8"},
+           {"ä@a.example\nj\xF6rg@a.example\n", "2: this line is not valid UTF-8"},
            {"a@a.example\nb\uFFFD@a.example\n", "2: `b\uFFFD@a.example` contains a damaged"},
            {"a@a.example\n*@a.example\n", "2: `*@a.example` is not a wildcard; write `@a.example`"},
            {"a@a.example OK\nb@a.example REJECT\n", "2: the entry refuses"},
@@ -107,7 +107,7 @@ TEST(RecipientFileTest, MalformedAndAmbiguousLinesAreReportedByNumber) {
     EXPECT_TRUE(RecipientsIn(file).starts_with(problem)) << file << RecipientsIn(file);
   }
   EXPECT_TRUE(RecipientsIn(std::string("PK\3\4\0\0x", 7)).starts_with("0: this is a spread"));
-  EXPECT_TRUE(RecipientsIn(std::string("\xFF\xFEx\0y", 5)).starts_with("0: the UTF-16 text ends"));
+  EXPECT_TRUE(RecipientsIn(std::string("\xFF\xFEx\0y", 5)).starts_with("1: this line is not valid UTF-16"));
 }
 
 TEST(RecipientFileTest, TargetsThatAreNotKeysAreReturnedWithTheirLines) {

@@ -1,12 +1,11 @@
 #include "smtp/mime/subject_text.h"
 
 #include <absl/strings/escaping.h>
-#include <iconv.h>
 
-#include <cstdint>
 #include <optional>
 
 #include "base/characters.h"
+#include "base/charset.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "smtp/mime/header_fields.h"
@@ -33,20 +32,6 @@ std::string DecodeQ(std::string_view text) {
   return out;
 }
 
-std::string FromLatin1(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte < 0x80) {
-      out += c;
-    } else {
-      out += static_cast<char>(0xC0 | (byte >> 6));
-      out += static_cast<char>(0x80 | (byte & 0x3F));
-    }
-  }
-  return out;
-}
-
 // "=?utf-8?q?Gr=C3=BC=C3=9Fe?=", whole.
 std::optional<std::string> DecodeWord(std::string_view word, bool any_charset) {
   if (word.size() < 8 || !word.starts_with("=?") || !word.ends_with("?=")) return std::nullopt;
@@ -66,7 +51,7 @@ std::optional<std::string> DecodeWord(std::string_view word, bool any_charset) {
              !absl::Base64Unescape(ToAbsl(text), &decoded)) {
     return std::nullopt;
   }
-  if (EqualsIgnoreCase(charset, "iso-8859-1")) return FromLatin1(decoded);
+  if (EqualsIgnoreCase(charset, "iso-8859-1")) return ToUtf8(charset, decoded);
   if (EqualsIgnoreCase(charset, "utf-8") || EqualsIgnoreCase(charset, "us-ascii")) return decoded;
   return any_charset ? ToUtf8(charset, decoded) : std::nullopt;
 }
@@ -102,20 +87,7 @@ std::optional<std::string> ToUtf8(std::string_view charset, std::string_view byt
   // Mail programs use these labels for Microsoft's larger character sets.
   if (name == "ks_c_5601-1987") name = "cp949";
   if (name == "gb2312") name = "gb18030";
-  const iconv_t converter = iconv_open("UTF-8", name.c_str());
-  if (reinterpret_cast<intptr_t>(converter) == -1) return std::nullopt;
-  std::string input(bytes);
-  std::string output(4 * bytes.size(), '\0');
-  char* from = input.data();
-  char* to = output.data();
-  size_t unread = input.size();
-  size_t room = output.size();
-  const bool converted = iconv(converter, &from, &unread, &to, &room) != SIZE_MAX &&
-                         iconv(converter, nullptr, nullptr, &to, &room) != SIZE_MAX;
-  iconv_close(converter);
-  if (!converted) return std::nullopt;
-  output.resize(output.size() - room);
-  return output;
+  return CharsetToUtf8(name, bytes);
 }
 
 std::string SubjectText(std::string_view header) {

@@ -87,7 +87,7 @@ TEST_P(PostfixImportTest, NoSettingIsLeftOut) {
   for (const PostfixFinding& finding : ImportPostfix(source).findings) {
     if (finding.file == "main.cf") told.insert(finding.line);
   }
-  const auto settings = ReadPostfixSettings(PlainPostfixText(source.main), "main.cf");
+  const auto settings = ReadPostfixSettings(*PlainPostfixText("main.cf", source.main), "main.cf");
   EXPECT_GT(settings.size(), 5u);
   for (const PostfixEntry& setting : settings) {
     EXPECT_TRUE(told.contains(setting.line)) << setting.line << " " << setting.name;

@@ -36,7 +36,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     if (finding.file == source.main_name) told.insert(finding.line);
   }
   for (const cli::PostfixEntry& entry :
-       cli::ReadPostfixSettings(cli::PlainPostfixText(source.main), source.main_name)) {
+       cli::ReadPostfixSettings(cli::PlainPostfixText("", source.main).value_or(""), source.main_name)) {
     HOLDFAST_CHECK(told.contains(entry.line));
   }
   return 0;

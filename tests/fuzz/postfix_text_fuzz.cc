@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/check.h"
+#include "base/utf8.h"
 #include "ops/cli/postfix/postfix_ldap_filter.h"
 #include "ops/cli/postfix/postfix_settings.h"
 #include "ops/cli/postfix/postfix_sockets.h"
@@ -28,7 +29,7 @@ void ReadValue(const std::string& value) {
 }
 
 void Check(std::string_view bytes) {
-  const std::string text = PlainPostfixText(bytes);
+  const std::string text = PlainPostfixText("file", bytes).value_or(MendUtf8(bytes));
   const auto lines = std::ranges::count(text, '\n') + 1;
   for (const auto read : {ReadPostfixSettings, ReadPostfixTable, ReadPostfixAliases}) {
     for (const PostfixEntry& entry : read(text, "file"))

@@ -12,6 +12,7 @@
 #include "base/ascii.h"
 #include "base/characters.h"
 #include "base/check.h"
+#include "base/saved_text.h"
 #include "base/text.h"
 #include "node/common/error_detail.h"
 
@@ -75,7 +76,9 @@ void SecretKeys::Look() {
 
 SecretKeys::Found SecretKeys::ReadKeys() const {
   Found found;
-  std::string_view rest = file_.text();
+  const auto saved = SavedTextOf(file_.path(), file_.text(), SavedFormat::kCommentLines);
+  if (!saved.ok()) return {{}, std::string(Message(saved.status()))};
+  std::string_view rest = *saved;
   for (int line = 1; !rest.empty() && found.keys.size() < kKeysMax; ++line) {
     const size_t end = rest.find('\n');
     const std::string_view text = Trimmed(rest.substr(0, end));

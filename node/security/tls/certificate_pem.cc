@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/saved_text.h"
 #include "base/text.h"
 #include "smtp/protocol/dns_records.h"
 #include "smtp/protocol/reply.h"
@@ -133,12 +134,13 @@ class PemContent {
 // OpenSSL's own reader skips a block whose first line is indented or follows other text.
 absl::Status PemContent::Add(const PemFile& file) {
   files_.push_back(file.name);
-  std::string text = file.text;
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
-    std::erase(text, '\0');  // UTF-16.
+  const SavedText saved = DecodeSavedText(file.text, SavedFormat::kPem);
+  if (!saved.problem.empty() && !saved.is_binary)
+    return MakeStatus(kBadPem, "{}:{}: {}", file.name, saved.line, saved.problem);
+  const std::string& text = saved.text;
   size_t at = text.find(kPemBegin);
   if (at == std::string::npos) {
-    if (text.empty()) return MakeStatus(kBadPem, "{} is empty", file.name);
+    if (file.text.empty()) return MakeStatus(kBadPem, "{} is empty", file.name);
     return MakeStatus(kBadPem,
                       "{} is not in PEM format; convert PKCS #12 with `openssl pkcs12 -noenc -in "
                       "FILE`, and DER with `openssl x509 -inform der -in FILE`",

@@ -149,7 +149,7 @@ void AddAcmeEnable(CLI::App* acme, Session& session) {
       "  holdfast acme enable --shared-name relay.example.com");
   session.OnChange(verb, [&session, request, authority, wait] {
     if (!authority->empty()) {
-      if (!session.ReadBytes(*authority, request->mutable_authority())) return;
+      if (!session.ReadPem(*authority, request->mutable_authority())) return;
       if (request->authority().empty()) return session.Fail(format("{} is empty", *authority));
     }
     RunAcme(session, &AcmeStub::AcmeEnable, *request, *wait);

@@ -10,6 +10,7 @@
 #include <tuple>
 
 #include "base/clock.h"
+#include "base/saved_text.h"
 #include "base/text.h"
 #include "ops/cli/apply/apply_plan.h"
 #include "ops/cli/commands/cluster_renew_certificates.h"
@@ -60,8 +61,9 @@ absl::StatusOr<std::string> ReadReferencedSecret(const std::filesystem::path& cl
   }
   const std::string path = cluster_file.parent_path() / reference.file();
   const node::FileText file = node::ReadWholeFile(path);
-  if (file.problems.empty()) return TrimSecret(file.text);
-  return absl::NotFoundError(file.problems.front().ToString(path));
+  if (!file.problems.empty()) return absl::NotFoundError(file.problems.front().ToString(path));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string text, SavedTextOf(path, file.text, SavedFormat::kPlain));
+  return TrimSecret(text);
 }
 
 std::string ChangeLines(const std::string& title, const admin::ApplyChange& change) {

@@ -167,7 +167,7 @@ bool WriteAuthority(Session& session, const KeyedCertificate& authority, const s
                     bool force) {
   if (FileExists(file)) {
     std::string held;
-    if (!session.ReadFile(file, &held)) return false;
+    if (!session.ReadPem(file, &held)) return false;
     if (held.find(authority.certificate_pem) != std::string::npos) return true;
     if (!force) {
       session.Fail(
@@ -196,8 +196,8 @@ void RunNode(Session& session, const NodeRequest& request) {
                    In(request.out, format("node{}.key", request.names.node_id))};
   if (!RefuseExisting(session, files, request.force)) return;
   KeyedCertificate authority;
-  if (!session.ReadFile(In(request.authority, kAuthorityFile), &authority.certificate_pem) ||
-      !session.ReadFile(In(request.authority, kAuthorityKeyFile), &authority.key_pem)) {
+  if (!session.ReadPem(In(request.authority, kAuthorityFile), &authority.certificate_pem) ||
+      !session.ReadPem(In(request.authority, kAuthorityKeyFile), &authority.key_pem)) {
     return;
   }
   const absl::StatusOr<KeyedCertificate> made = MakeNode(request, authority);
@@ -256,7 +256,7 @@ void AddShow(CLI::App* cert, Session& session) {
       "  holdfast cert show /etc/holdfast/ca.pem --output json");
   session.OnRun(verb, [&session, file] {
     std::string pem;
-    if (!session.ReadFile(*file, &pem)) return;
+    if (!session.ReadPem(*file, &pem)) return;
     absl::StatusOr<admin::CertificateList> list = ReadCertificates(pem, Now());
     if (!list.ok()) {
       session.Fail(format("no certificates in {}: {}", *file, Message(list.status())));

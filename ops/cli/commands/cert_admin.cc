@@ -65,10 +65,10 @@ void RunAdministrator(Session& session, const AdministratorRequest& request) {
   admin::AdminBundle bundle;
   KeyedCertificate issuer;
   const bool has_issuer = FileExists(request.authority_file()) || FileExists(request.key_file());
-  if (!session.ReadFile(format("{}/{}", request.authority, kAuthorityFile),
+  if (!session.ReadPem(format("{}/{}", request.authority, kAuthorityFile),
                         bundle.mutable_authority()) ||
-      (has_issuer && (!session.ReadFile(request.authority_file(), &issuer.certificate_pem) ||
-                      !session.ReadFile(request.key_file(), &issuer.key_pem)))) {
+      (has_issuer && (!session.ReadPem(request.authority_file(), &issuer.certificate_pem) ||
+                      !session.ReadPem(request.key_file(), &issuer.key_pem)))) {
     return;
   }
   const absl::StatusOr<admin::CertificateList> list = IssueAdministrator(request, issuer, bundle);

@@ -187,11 +187,11 @@ class Growth {
   }
 
   bool ReadLocalFiles() {
-    if (!session_.ReadFile(request_.config, &files_.node_file) || !CanBeWritten()) return false;
+    if (!session_.ReadFile(request_.config, SavedFormat::kConfiguration, &files_.node_file) || !CanBeWritten()) return false;
     files_.tls_files = ReadTlsFilesOf(NodeFileInEffect());
     const std::string authority = AdminAuthorityFileOf(files_.node_file);
     return IsNodeFileOf(session_, request_.config, cluster_.node_id()) &&
-           (authority.empty() || session_.ReadFile(authority, &files_.admin_authority));
+           (authority.empty() || session_.ReadPem(authority, &files_.admin_authority));
   }
 
   // Only a node certificate may read the secrets key, so one is issued for this call.
@@ -325,7 +325,7 @@ class Growth {
       return false;
     }
     return (FileExists(file) || session_.Check(CreateSecretsKey(file))) &&
-           session_.ReadFile(file, &files_.secrets_key);
+           session_.ReadFile(file, SavedFormat::kCommentLines, &files_.secrets_key);
   }
 
   std::string BundleFile(const NewNode& node) const {

@@ -29,9 +29,9 @@ class NodeRenewal {
 
   bool ReadAuthority() {
     return HasExistingAuthority(session_, request_.authority) &&
-           session_.ReadFile(format("{}/{}", request_.authority, kAuthorityFile),
+           session_.ReadPem(format("{}/{}", request_.authority, kAuthorityFile),
                              &authority_.certificate_pem) &&
-           session_.ReadFile(format("{}/{}", request_.authority, kAuthorityKeyFile),
+           session_.ReadPem(format("{}/{}", request_.authority, kAuthorityKeyFile),
                              &authority_.key_pem);
   }
 

@@ -39,9 +39,9 @@ bool ReadMemberCredentials(Session& session, RollingRequest& request, admin::Adm
   const config::MutualTls& tls = node->cluster().tls();
   if (!session.Call(&admin::Admin::Stub::ClusterStatus, {}, &cluster) ||
       !IsNodeFileOf(session, request.config, cluster.node_id()) ||
-      !session.ReadFile(tls.authority_file(), own->mutable_authority()) ||
-      !session.ReadFile(tls.certificate_file(), own->mutable_certificate()) ||
-      !session.ReadFile(tls.key_file(), own->mutable_key())) {
+      !session.ReadPem(tls.authority_file(), own->mutable_authority()) ||
+      !session.ReadPem(tls.certificate_file(), own->mutable_certificate()) ||
+      !session.ReadPem(tls.key_file(), own->mutable_key())) {
     return false;
   }
   const absl::StatusOr<admin::CertificateList> list =

@@ -282,7 +282,7 @@ bool PlanDkimImport(Session& session, const DkimImportArguments& arguments, Sign
     return status.ok();
   };
   std::string text;
-  if (!session.ReadFile(arguments.key_table, &text)) return false;
+  if (!session.ReadFile(arguments.key_table, SavedFormat::kCommentTails, &text)) return false;
   absl::StatusOr<std::vector<KeyTableEntry>> keys = ReadKeyTable(text);
   if (!good(arguments.key_table, keys.status())) return false;
   const std::string path = SigningTablePath(arguments);
@@ -293,7 +293,7 @@ bool PlanDkimImport(Session& session, const DkimImportArguments& arguments, Sign
         "subdomains; of several keys for one domain, the last one signs"};
     return true;
   }
-  if (!session.ReadFile(path, &text)) return false;
+  if (!session.ReadFile(path, SavedFormat::kCommentTails, &text)) return false;
   absl::StatusOr<SigningPlan> applied = ApplySigningTable(text, *keys);
   if (!good(path, applied.status())) return false;
   *plan = *std::move(applied);
@@ -312,7 +312,7 @@ bool ReadKeys(Session& session, const std::string& path, const std::vector<KeyTa
       continue;
     }
     const std::filesystem::path file = std::filesystem::path(path).parent_path() / entry.key;
-    if (!session.ReadBytes(file.string(), key.mutable_private_key())) return false;
+    if (!session.ReadPem(file.string(), key.mutable_private_key())) return false;
   }
   return true;
 }

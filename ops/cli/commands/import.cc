@@ -78,7 +78,7 @@ class ImportRun {
     PostfixSource source;
     if (!Read(&source)) return;
     result_ = ImportPostfix(source);
-    if (!WriteFiles()) return;
+    if (!session_.Check(result_.encodings) || !WriteFiles()) return;
     if (session_.json()) return PrintReport();
     PrintList(PostfixVerdict::kTakenOver, "converted");
     PrintReasons();

@@ -67,7 +67,7 @@ bool FetchHostedList(Session& session, admin::HostedListRequest request,
 void SkippedDomains::FindUnterminatedLine(std::string_view bytes) {
   if (bytes.ends_with('\n')) return;
   lists::ListProblems ignored;
-  const std::string text = lists::DecodeListText(bytes, &ignored);
+  const std::string text = lists::DecodeListText(bytes, SavedFormat::kAddressList, &ignored);
   if (text.ends_with('\n')) return;
   unterminated_line_ = static_cast<size_t>(std::ranges::count(text, '\n')) + 1;
 }

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/ascii.h"
+#include "base/saved_text.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "node/lists/list_text.h"
@@ -161,11 +162,11 @@ class MailingSender {
         ReadListFile(session_, path, kContentMebibytesMax, "a text or HTML part can have 2 MiB");
     if (!bytes) return false;
     content_files_.emplace_back(path, *bytes);
-    bool guessed = false;
+    SavedText saved = DecodeSavedText(*bytes, SavedFormat::kPlain);
+    *text = std::move(saved.text);
     lists::ListProblems problems;
-    *text = lists::DecodeSavedText(*bytes, &guessed, &problems);
-    if (problems.empty() && text->empty()) problems.Add(0, "the file is empty");
-    if (guessed) Warn(format("{}: the file is not in UTF-8 and was read as Windows-1252", path));
+    if (text->empty())
+      problems.Add(saved.line, saved.problem.empty() ? "the file is empty" : saved.problem);
     return Report(path, problems, problems.count());
   }
 

@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
+#include "base/saved_text.h"
 #include "base/text.h"
-#include "base/utf16.h"
 #include "base/utf8.h"
 #include "ops/cli/commands/commands.h"
 #include "ops/cli/output/table_print.h"
@@ -44,20 +44,15 @@ std::string ReadUpTo(std::istream& file, size_t bytes_max) {
   return bytes;
 }
 
-// An editor may have saved the file in UTF-16 or with a byte order mark.
-std::string ReadEnvelopeFile(std::istream& file) {
-  constexpr std::string_view kMark = "\uFEFF";
-  const std::string bytes = ReadUpTo(file, kEnvelopeFileBytesMax);
-  std::string text = FromUtf16(bytes).value_or(bytes);
-  if (text.starts_with(kMark)) text.erase(0, kMark.size());
-  return text;
+SavedText ReadEnvelopeFile(std::istream& file) {
+  return DecodeSavedText(ReadUpTo(file, kEnvelopeFileBytesMax), SavedFormat::kPlain);
 }
 
 // Empty if the export's report is missing or does not say.
 std::string ClusterOfExport(const std::filesystem::path& path) {
   std::ifstream file(path / "report.json", std::ios::binary);
   google::protobuf::Struct report;
-  if (!google::protobuf::util::JsonStringToMessage(ReadEnvelopeFile(file), &report).ok()) return "";
+  if (!google::protobuf::util::JsonStringToMessage(ReadEnvelopeFile(file).text, &report).ok()) return "";
   return (*report.mutable_fields())["cluster_id"].string_value();
 }
 
@@ -251,8 +246,11 @@ class QueueImportRun {
     first.set_cluster_id(clusters_[folder]);
     for (const std::string& one : folders) {
       std::ifstream file = open(one, ".json");
+      SavedText saved = ReadEnvelopeFile(file);
+      if (one == folder && !saved.problem.empty())
+        response->set_refusal(format("line {}: {}", saved.line, saved.problem));
       *(one == folder ? first.mutable_envelope() : first.add_other_envelopes()) =
-          ReadEnvelopeFile(file);
+          std::move(saved.text);
     }
     std::ifstream content = open(folder, ".eml");
     if (!response->refusal().empty()) return true;

@@ -285,7 +285,7 @@ class Setup {
 
   void JoinWithBundle() {
     std::string node_file;
-    if (!Unpack() || !session_.ReadFile(request_.config(), &node_file)) return;
+    if (!Unpack() || !session_.ReadFile(request_.config(), SavedFormat::kConfiguration, &node_file)) return;
     if (FileExists(node::ServicesCopyPath(request_.config())) &&
         !session_.Check(ProvideServicesCopy(node_file, request_.config())))
       return;
@@ -407,7 +407,7 @@ class Setup {
 
   bool Unpack() {
     std::string text;
-    if (!session_.ReadFile(request_.bundle, &text)) return false;
+    if (!session_.ReadFile(request_.bundle, SavedFormat::kConfiguration, &text)) return false;
     const absl::StatusOr<admin::Bundle> bundle = ReadBundle(text);
     if (!session_.Check(bundle.status())) return false;
     const std::string& directory = bundle->directory();

@@ -86,7 +86,7 @@ struct WebhookOptions {
   // False if the command has failed.
   bool ReadInput(Session& session) {
     std::string* const authority = request.mutable_settings()->mutable_authority();
-    if (!authority_file.empty() && !session.ReadFile(authority_file, authority)) return false;
+    if (!authority_file.empty() && !session.ReadPem(authority_file, authority)) return false;
     const char* problem = nullptr;
     const bool is_listmonk = request.settings().format() == "listmonk";
     if (!authority_file.empty() && authority->empty()) {

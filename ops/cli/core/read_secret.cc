@@ -11,8 +11,6 @@
 namespace holdfast::cli {
 namespace {
 
-constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-
 // Turns off terminal echo for its lifetime. Ctrl-C becomes an ordinary character, which no secret
 // may contain, because a signal would leave echo off.
 class HiddenTyping {
@@ -31,14 +29,13 @@ class HiddenTyping {
 
 }  // namespace
 
-std::string TrimSecret(std::string value) {
-  if (value.starts_with(kByteOrderMark)) value.erase(0, kByteOrderMark.size());
+std::string TrimSecret(const std::string& value) {
   return value.substr(0, value.find_first_of("\r\n", value.find_last_not_of(" \t\r\n") + 1));
 }
 
 bool Session::ReadSecret(std::string_view prompt, std::string* value) {
   if (!from_terminal()) {
-    if (!ReadBytes("-", value)) return false;
+    if (!ReadFile("-", SavedFormat::kPlain, value)) return false;
     *value = TrimSecret(*value);
     return true;
   }

@@ -7,7 +7,7 @@
 
 namespace holdfast::cli {
 
-// Drops a byte order mark and trailing blank lines, but not blanks at the end of the value's line.
-std::string TrimSecret(std::string value);
+// Drops trailing blank lines, but not blanks at the end of the value's line.
+std::string TrimSecret(const std::string& value);
 
 }  // namespace holdfast::cli

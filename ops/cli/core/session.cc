@@ -21,6 +21,7 @@
 
 #include "base/text.h"
 #include "base/utf8.h"
+#include "base/written_text.h"
 #include "node/common/version.h"
 #include "node/config/reason_socket.h"
 #include "ops/cli/output/json_numbers.h"
@@ -262,9 +263,9 @@ bool Session::Unreachable(std::string_view why) {
 bool Session::ReadCredentials(admin::AdminBundle* credentials) {
   if (options_.context.empty()) {
     credentials->add_addresses(options_.address);
-    return ReadFile(options_.authority_file, credentials->mutable_authority()) &&
-           ReadFile(options_.certificate_file, credentials->mutable_certificate()) &&
-           ReadFile(options_.key_file, credentials->mutable_key());
+    return ReadPem(options_.authority_file, credentials->mutable_authority()) &&
+           ReadPem(options_.certificate_file, credentials->mutable_certificate()) &&
+           ReadPem(options_.key_file, credentials->mutable_key());
   }
   absl::StatusOr<admin::AdminBundle> context = LoadContext(options_.context);
   if (!Check(context.status())) return false;
@@ -419,11 +420,20 @@ bool Session::ReadBytes(const std::string& path, std::string* bytes) {
   return false;
 }
 
-bool Session::ReadFile(const std::string& path, std::string* text) {
+bool Session::ReadFile(const std::string& path, SavedFormat saved_as, std::string* text) {
   if (!ReadBytes(path, text)) return false;
-  if (IsUtf8(*text)) return true;
-  Fail(format("{} is not a text file (UTF-8)", path));
-  return false;
+  const std::string name = path == "-" ? "standard input" : path;
+  if (saved_as == SavedFormat::kConfiguration) {
+    WrittenText written = ReadWrittenText(*text);
+    *text = std::move(written.text);
+    if (written.problems.empty()) return true;
+    const WrittenProblem& problem = written.problems.front();
+    Fail(format("{}:{}:{}: {}", name, problem.line, problem.column, problem.text));
+    return false;
+  }
+  const absl::StatusOr<std::string> saved = SavedTextOf(name, *text, saved_as);
+  *text = saved.value_or("");
+  return Check(saved.status());
 }
 
 }  // namespace holdfast::cli

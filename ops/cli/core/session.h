@@ -14,6 +14,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/saved_text.h"
 #include "base/status.h"
 #include "ops/cli/core/streams.h"
 #include "ops/cli/output/node_names.h"
@@ -256,8 +257,11 @@ class Session {
 
   // A file of at most 1 MiB, "-" for standard input. False when it failed, as with Call().
   bool ReadBytes(const std::string& path, std::string* bytes);
-  // The same, and it is text in UTF-8: no request could carry anything else.
-  bool ReadFile(const std::string& path, std::string* text);
+  // The same, as text in UTF-8. kConfiguration is normalized by ReadWrittenText().
+  bool ReadFile(const std::string& path, SavedFormat saved_as, std::string* text);
+  bool ReadPem(const std::string& path, std::string* text) {
+    return ReadFile(path, SavedFormat::kPem, text);
+  }
 
  private:
   bool Connect();

@@ -299,17 +299,29 @@ std::vector<node::ConfigProblem> ImportedNodeProblems(const std::string& text) {
   return node::ReadNodeConfig(text, {.check_files = false}).problems;
 }
 
+// Empty if the file is refused, which `result` then says.
+std::string DecodedFile(std::string_view file, std::string_view bytes, PostfixImport* result) {
+  const absl::StatusOr<std::string> text = PlainPostfixText(file, bytes);
+  result->encodings.Update(text.status());
+  return text.value_or("");
+}
+
+ReadPostfixFile DecodingReader(const PostfixSource& source, PostfixImport* result) {
+  return [&source, result](const std::string& path) {
+    return source.read(path).transform(
+        [&](const std::string& bytes) { return DecodedFile(path, bytes, result); });
+  };
+}
+
 }  // namespace
 
 PostfixImport ImportPostfix(const PostfixSource& source) {
+  PostfixImport result;
   std::vector<PostfixEntry> main =
-      ReadPostfixSettings(PlainPostfixText(source.main), source.main_name);
+      ReadPostfixSettings(DecodedFile(source.main_name, source.main, &result), source.main_name);
   const std::vector<PostfixService> services =
-      ReadPostfixServices(PlainPostfixText(source.master), "master.cf");
-  const ReadPostfixFile read = [&](const std::string& path) -> std::optional<std::string> {
-    const std::optional<std::string> bytes = source.read(path);
-    return bytes ? std::optional(PlainPostfixText(*bytes)) : std::nullopt;
-  };
+      ReadPostfixServices(DecodedFile("master.cf", source.master, &result), "master.cf");
+  const ReadPostfixFile read = DecodingReader(source, &result);
   const std::optional<PostSrsd> postsrsd = TakePostSrsd(&main, read);
   const PostfixSettings settings(main, source.machine, source.folder);
   PostfixNotes notes;
@@ -318,7 +330,6 @@ PostfixImport ImportPostfix(const PostfixSource& source) {
   const PostfixTransports transports(services);
   const PostfixContext context{settings, services, transports, read, notes, policy};
 
-  PostfixImport result;
   WriteNames(context);
   const std::string postmaster = WritePostfixPostmaster(context, source.postmaster);
   const PostfixClasses classes(context);

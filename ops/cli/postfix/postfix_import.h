@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/status.h"
 #include "ops/cli/postfix/postfix_domains.h"
 #include "ops/cli/postfix/postfix_logins.h"
 #include "ops/cli/postfix/postfix_notes.h"
@@ -30,6 +31,8 @@ struct PostfixSource {
 };
 
 struct PostfixImport {
+  // Names the first file and line in a wrong encoding. The other members are then incomplete.
+  absl::Status encodings;
   std::string policy;
   std::string node_file;
   PostfixHostedLists hosted;

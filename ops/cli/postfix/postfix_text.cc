@@ -1,12 +1,13 @@
 #include "ops/cli/postfix/postfix_text.h"
 
+#include <absl/strings/str_replace.h>
+
 #include <algorithm>
 #include <cstdint>
 
 #include "base/ascii.h"
+#include "base/saved_text.h"
 #include "base/text.h"
-#include "base/utf16.h"
-#include "base/utf8.h"
 
 namespace holdfast::cli {
 namespace {
@@ -36,12 +37,6 @@ std::vector<LogicalLine> LogicalLines(std::string_view text) {
     }
   }
   return lines;
-}
-
-std::string FromLatin1(std::string_view bytes) {
-  std::string text;
-  for (const char c : bytes) AppendUtf8(static_cast<uint8_t>(c), &text);
-  return text;
 }
 
 PostfixEntry SplitAt(const LogicalLine& line, std::string_view marks, std::string_view file) {
@@ -86,21 +81,9 @@ std::string AbridgedList(const std::vector<std::string>& names) {
   return list;
 }
 
-std::string PlainPostfixText(std::string_view bytes) {
-  constexpr std::string_view kMark = "\xEF\xBB\xBF";
-  std::string text = FromUtf16(bytes).value_or(std::string(bytes));
-  if (text.starts_with(kMark)) text.erase(0, kMark.size());
-  if (!IsUtf8(text)) text = FromLatin1(text);
-  std::string plain;
-  plain.reserve(text.size());
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '\r') {
-      plain += text[i] == '\0' ? '?' : text[i];
-    } else if (i + 1 == text.size() || text[i + 1] != '\n') {
-      plain += '\n';
-    }
-  }
-  return plain;
+absl::StatusOr<std::string> PlainPostfixText(std::string_view file, std::string_view bytes) {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string text, SavedTextOf(file, bytes, SavedFormat::kCommentLines));
+  return absl::StrReplaceAll(text, {{"\r\n", "\n"}, {"\r", "\n"}});
 }
 
 std::vector<PostfixEntry> ReadPostfixSettings(std::string_view text, std::string_view file) {

@@ -1,13 +1,14 @@
 // ops/cli/postfix/postfix_text.h
 // Parses Postfix's configuration files as Postfix does: a line that begins with whitespace
-// continues the previous one, and empty lines and comments are ignored everywhere. Byte order
-// marks, UTF-16, CRLF and Latin-1 are accepted too.
+// continues the previous one, and empty lines and comments are ignored everywhere.
 // Threads: pure functions.
 #pragma once
 
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "base/status.h"
 
 namespace holdfast::cli {
 
@@ -32,8 +33,8 @@ struct PostfixService {
   std::string chroot = "n";  // "y", "n", or "-" for the default.
 };
 
-// UTF-8 with lines that end in LF.
-std::string PlainPostfixText(std::string_view bytes);
+// UTF-8 with lines that end in LF. Fails as SavedTextOf().
+absl::StatusOr<std::string> PlainPostfixText(std::string_view file, std::string_view bytes);
 
 // "name = value". A malformed line has an empty name and its whole text as the value.
 std::vector<PostfixEntry> ReadPostfixSettings(std::string_view text, std::string_view file);

@@ -148,7 +148,7 @@ absl::StatusOr<std::string> CheckWithMembers(const Session& session, const SshOp
 
 void CheckBundleHere(Session& session, const std::string& path, int wait_seconds) {
   std::string text;
-  if (!session.ReadFile(path, &text)) return;
+  if (!session.ReadFile(path, SavedFormat::kConfiguration, &text)) return;
   const absl::StatusOr<admin::Bundle> bundle = ReadBundle(text);
   if (!session.Check(bundle.status())) return;
   const auto read = BundledSettings(*bundle);

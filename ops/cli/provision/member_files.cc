@@ -34,7 +34,7 @@ std::string TextOf(const admin::Bundle& bundle, std::string_view file) {
 // A bundle from an earlier run is kept, because its certificate may be in use already.
 bool IsSameBundle(Session& session, const std::string& path, const admin::Bundle& wanted) {
   std::string text;
-  if (!session.ReadFile(path, &text)) return false;
+  if (!session.ReadFile(path, SavedFormat::kConfiguration, &text)) return false;
   const absl::StatusOr<admin::Bundle> there = ReadBundle(text);
   const auto is_equal = [&](const char* file) {
     return TextOf(*there, file) == TextOf(wanted, file);
@@ -181,8 +181,8 @@ bool OpenAuthority(Session& session, const std::string& directory, const std::st
     *authority = *std::move(made);
     return true;
   }
-  if (!session.ReadFile(file, &authority->certificate_pem) ||
-      !session.ReadFile(key_file, &authority->key_pem)) {
+  if (!session.ReadPem(file, &authority->certificate_pem) ||
+      !session.ReadPem(key_file, &authority->key_pem)) {
     return false;
   }
   const absl::StatusOr<admin::CertificateList> read =
@@ -291,7 +291,7 @@ bool EnableRemoteAdministration(Session& session, const std::string& config) {
   MemberFiles files{.directory = std::filesystem::path(config).parent_path()};
   const LocalService local{config, "holdfastd",
                            format("{}/{}", files.directory, kAuthorityDirectory)};
-  if (!session.ReadFile(config, &files.node_file)) return false;
+  if (!session.ReadFile(config, SavedFormat::kConfiguration, &files.node_file)) return false;
   if (!self->address().empty()) return OpenAdminPortOfMember(session, local, files);
   return OpenAuthority(session, local.authority, cluster.cluster_id(), &files.authority) &&
          EnableClustering(session, {self->node_id(), self->hostname()}, local, files);

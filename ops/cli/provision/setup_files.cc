@@ -221,7 +221,7 @@ void SetupFiles::ChooseDomainKind(SetupAnswers& answers, bool node_runs) {
 }
 
 bool SetupFiles::ReadExisting(GeneratedFile& file) {
-  return !FileExists(file.path) || session_.ReadFile(file.path, &file.existing);
+  return !FileExists(file.path) || session_.ReadFile(file.path, SavedFormat::kConfiguration, &file.existing);
 }
 
 // Fails with `problem` and the settings that the user has to enter.

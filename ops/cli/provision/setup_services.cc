@@ -70,7 +70,7 @@ bool SetupServices::Prepare(bool node_runs) {
     if (!session_.ReadBytes(path, file.mutable_content())) return false;
   }
   const std::string& authority = options_.acme_authority_file;
-  if (!authority.empty() && !session_.ReadBytes(authority, &acme_authority_)) return false;
+  if (!authority.empty() && !session_.ReadPem(authority, &acme_authority_)) return false;
   return Accept(ReadServiceOptions(options_)) && Accept(CheckStreamOptions(options_)) &&
          Accept(CheckCluster());
 }

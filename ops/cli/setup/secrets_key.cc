@@ -13,8 +13,8 @@
 
 #include "base/ascii.h"
 #include "base/characters.h"
+#include "base/saved_text.h"
 #include "base/text.h"
-#include "base/utf16.h"
 #include "node/common/new_file.h"
 
 namespace holdfast::cli {
@@ -52,18 +52,16 @@ absl::StatusOr<std::string> ReadKeyFile(const std::string& path) {
     return SystemError(path);
   }
   text.resize(static_cast<size_t>(file.gcount()));
-  if (text.size() <= kKeyFileBytesMax) return text;
+  if (text.size() <= kKeyFileBytesMax) return SavedTextOf(path, text, SavedFormat::kCommentLines);
   return MakeStatus(absl::StatusCode::kInvalidArgument, "{} is too large for a key file", path);
 }
 
 absl::StatusOr<std::vector<Key>> ReadKeys(const std::string& path) {
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string bytes, ReadKeyFile(path));
-  // It may have been kept in a password manager, or on another system.
-  std::istringstream lines(FromUtf16(bytes).value_or(bytes));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string file, ReadKeyFile(path));
+  std::istringstream lines(file);
   std::vector<Key> keys;
   std::string line;
   for (int number = 1; std::getline(lines, line); ++number) {
-    if (line.starts_with("\uFEFF")) line.erase(0, 3);
     if (line.ends_with('\r')) line.pop_back();
     const std::string_view text = Trimmed(line);
     if (text.empty() || text.starts_with('#') || ParseSecretsKey(text, &keys.emplace_back()))
