@@ -1,12 +1,19 @@
 # The Holdfast image: docker build -t holdfast .
 # See docs/guides/containers.md. Only instructions that every builder supports are used.
 ARG BASE=docker.io/library/debian:trixie-slim
-# Debian 13 has no Node.js 26, which builds the web console.
+# Debian 13 has neither Node.js 26, which builds the web console, nor GCC 16.
 ARG NODE_IMAGE=node:26-trixie-slim
+ARG MICROMAMBA_IMAGE=mambaorg/micromamba:2
 
 FROM ${NODE_IMAGE} AS node
 
+FROM ${MICROMAMBA_IMAGE} AS gcc
+USER root
+COPY ops/install-gcc /
+RUN /install-gcc /gcc
+
 FROM ${BASE} AS build
+COPY --from=gcc /gcc/ /
 COPY --from=node /usr/local/bin/node /usr/local/bin/
 COPY --from=node /usr/local/lib/node_modules/npm /usr/local/lib/node_modules/npm
 RUN ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm

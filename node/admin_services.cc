@@ -68,7 +68,7 @@ absl::Status AdminServices::BindConsole(HttpSources sources, const smtp::TlsSour
   WebSite site = WebSite::Of(settings_, /*is_console=*/true);
   site.is_shared_name = [this](const std::string& name) {
     return answers_.load() &&
-           std::ranges::count(AcmeAccountOf(*node_.records->Current()).shared_names(), name) > 0;
+           std::ranges::contains(AcmeAccountOf(*node_.records->Current()).shared_names(), name);
   };
   auto pages = bridge_.AddTo(MakeMonitorPages(std::move(sources)), std::move(site));
   HOLDFAST_RETURN_IF_ERROR(BindHttp("console", options, std::move(pages), tls));

@@ -79,7 +79,7 @@ std::vector<uint64_t> VoterIds(const admin::ClusterStatusResponse& cluster) {
   const bool is_led = !ids.empty();
   for (const admin::ClusterNode& node : cluster.nodes()) {
     const bool returns =
-        node.rebuild_steps_left() > 0 && std::ranges::count(ids, node.node_id()) == 0;
+        node.rebuild_steps_left() > 0 && !std::ranges::contains(ids, node.node_id());
     if ((!is_led && !node.non_voter()) || returns) ids.push_back(node.node_id());
   }
   return ids;
@@ -112,7 +112,7 @@ Voters VotersOf(const admin::ClusterStatusResponse& cluster, uint64_t without = 
     if (node.rebuild_steps_left() > 0) voters.rebuilding |= bit;
     // A node whose commits time out could not keep up with a quorum that depends on it.
     const bool is_late =
-        std::ranges::count(node.problems(), "replication_stalled", &admin::NodeProblem::kind) > 0;
+        std::ranges::contains(node.problems(), "replication_stalled", &admin::NodeProblem::kind);
     if (node.store_damaged() || is_late) voters.damaged |= bit;
     if (!HasFullDisk(node)) voters.with_room |= bit;
     if (is_silent ? node.not_ready_reason().empty() : node.state() == admin::UP)

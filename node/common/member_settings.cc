@@ -56,7 +56,7 @@ std::string NodeFieldsText(const NodeFields& fields) {
 NodeFields MemberFieldsOf(const std::string& text) {
   NodeFields fields = NodeFieldsOf(text).value_or(NodeFields());
   std::erase_if(fields, [](const auto& field) {
-    return field.first != "hostname" && std::ranges::count(kServiceFields, field.first) == 0;
+    return field.first != "hostname" && !std::ranges::contains(kServiceFields, field.first);
   });
   return fields;
 }

@@ -165,7 +165,7 @@ std::vector<DirectorySettings> ReadDirectories(const ConfigScope& root,
       root.ProblemAt("directories", i, format("at most {} are allowed", kDirectoriesMax));
     const ConfigScope scope = root.Nested("directories", i);
     DirectorySettings one = ReadDirectoryAccess(scope, options);
-    if (!one.name.empty() && std::ranges::count(all, one.name, &DirectorySettings::name) > 0)
+    if (!one.name.empty() && std::ranges::contains(all, one.name, &DirectorySettings::name))
       scope.Problem("name", format("two directories are called `{}`; rename one", one.name));
     const std::string base = ReadDistinguishedName(scope, "base");
     if (scope.Has("recipients"))

@@ -99,7 +99,7 @@ std::string WhyNotBindable(const ListenAddress& wanted, const NodeSettings* runn
   // Missing privileges, or one of the node's own sockets, may have hidden another program's socket.
   const auto is_in_the_way = [&](const AddressBytes& other) {
     // The table does not show whether a socket on [::] also has IPv4, which is the default.
-    return std::ranges::count(held, other) == 0 &&
+    return !std::ranges::contains(held, other) &&
            (other == kAnyIpv6 || ReceivesFor(other, ip) || ReceivesFor(ip, other));
   };
   if ((!is_denied && held.empty()) ||

@@ -294,7 +294,7 @@ void WarnOfOldImport(const ConfigScope& root, const std::vector<MailRule>& all) 
   std::vector<const MailRule*> old;
   for (const MailRule& rule : all) {
     const std::string map = rule.name.substr(0, rule.name.find_last_not_of("_0123456789") + 1);
-    if (rule.sender && !rule.each_address && std::ranges::count(kMaps, map) > 0)
+    if (rule.sender && !rule.each_address && std::ranges::contains(kMaps, map))
       old.push_back(&rule);
   }
   if (old.empty()) return;
@@ -378,7 +378,7 @@ std::set<size_t> FollowingRedirects(const MailRule& rule, const std::vector<Mail
     const bool is_identity = !rule.recipients.matches_others && rule.redirects.size() == 1 &&
                              rule.recipients.names.size() == 1 &&
                              rule.recipients.names.contains(keys.front()) && matching.size() == 1;
-    if (is_identity || std::ranges::count(all[next].redirects, target) == 0) following.insert(next);
+    if (is_identity || !std::ranges::contains(all[next].redirects, target)) following.insert(next);
   }
   return following;
 }

@@ -164,7 +164,7 @@ std::string UnknownFieldHint(const google::protobuf::Descriptor& type, std::stri
   // A name that exists elsewhere is no misspelling, unless only a letter or so is off.
   const bool is_close = nearest && std::max(nearest->size(), plain.size()) <=
                                        std::min(nearest->size(), plain.size()) + 1;
-  const bool is_file = std::ranges::count(SettingFiles(), &type) > 0;
+  const bool is_file = std::ranges::contains(SettingFiles(), &type);
   // The manual pages have only the policy and the node file.
   const bool is_listed =
       names.size() <= kListedFieldsMax || type.file() != SettingFiles()[0]->file();

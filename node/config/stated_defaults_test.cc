@@ -24,8 +24,8 @@
 #include "node/config/stream_settings.h"
 #include "proto/config.pb.h"
 
-// Only clang 15 and later can list the members of a struct. Debian 12 has clang-tidy 14.
-#if __clang_major__ >= 15
+// Only clang can list the members of a struct.
+#ifdef __clang__
 
 namespace holdfast::node {
 namespace {

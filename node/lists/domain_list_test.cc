@@ -60,7 +60,8 @@ TEST(DomainFileTest, ProblemsNameTheirLine) {
   EXPECT_TRUE(DomainsIn("a.example\nb..example\n").starts_with("2: `b..example` is not a domain"));
   EXPECT_TRUE(DomainsIn("a.example [x]\nA.example [y]\n").starts_with("2: a.example has other"));
   EXPECT_TRUE(DomainsIn("domain,primary\na.example,x,y\n").starts_with("2: the row has 3 cells"));
-  EXPECT_TRUE(DomainsIn("a.example \xFF\n").starts_with("1: `?` is not valid UTF-8"));
+  EXPECT_TRUE(
+      DomainsIn("ä.example\nb.example \xFF\n").starts_with("2: this line is not valid UTF-8"));
 }
 
 TEST(DomainFileTest, TwoDomainsInALineAreNotSilentlyADomainAndItsPrimary) {

@@ -100,7 +100,7 @@ class MailingListReader {
       if (const auto mark = OptOutMarkOf(list_.columns[i])) marks_.emplace_back(i, *mark);
     }
     list_.has_guards = format("{}", fmt::join(list_.columns, ",")) == kFailureColumns ||
-                       std::ranges::count(list_.columns, kGuardedColumn) > 0;
+                       std::ranges::contains(list_.columns, kGuardedColumn);
     const auto unguarded = [](std::vector<std::string> cells) {
       for (std::string& cell : cells) cell = WithoutFormulaGuards(cell);
       return cells;

@@ -64,7 +64,7 @@ TEST(MailingListTest, ProblemsNameTheLineAndTheRemedy) {
       {"who,boss\na@x.test,b@x.test\n",
        "1: the columns `who`, `boss` may each hold the address; select one with --column"},
       {"email,name\na@x.test,\"Anna\nb@x.test,Bo\n", "2: a double quote is not closed"},
-      {"email,name\na@x.test,Zoë\nb@x.test,Zo\xEB\n", "3: this line is not in UTF-8"},
+      {"email,name\na@x.test,Zoë\nb@x.test,Zo\xEB\n", "3: this line is not valid UTF-8"},
   };
   for (const auto& [file, problem] : cases) {
     EXPECT_TRUE(MailingRowsIn(file).starts_with(problem)) << MailingRowsIn(file);

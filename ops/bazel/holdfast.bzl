@@ -106,13 +106,14 @@ def holdfast_cc_package(name, exclude = [], private = [], generated = [], **kwar
         **kwargs
     )
 
-def holdfast_cc_binary(name, srcs, **kwargs):
-    _cc_target(native.cc_binary, name, srcs, **kwargs)
+def holdfast_cc_binary(name, srcs, linkopts = [], **kwargs):
+    """A position-independent program, also where that is not the compiler's default."""
+    _cc_target(native.cc_binary, name, srcs, linkopts = linkopts + ["-pie"], **kwargs)
 
 def holdfast_cc_test(name, srcs, deps = [], size = "small", tier = "ci", tags = [], **kwargs):
     """A GoogleTest binary of the files that it names. It has GoogleTest's main unless a source defines one.
 
-    CI runs it in the default build, and the tier `all` under AddressSanitizer, unless it has the tag `noasan`.
+    CI runs it in the default build. The tier `all` also runs it under AddressSanitizer, unless it has the tag `noasan`.
     """
     tags = tags + tier_tags(name, tier)
     _cc_target(native.cc_test, name, srcs, size = size, tags = tags, deps = deps + [_GTEST_MAIN], **kwargs)

@@ -2,9 +2,9 @@
 path of an archive that is both an OCI archive and input for `docker load`.
 
 The image is named localhost/holdfast:VERSION. Building it needs root, but no container engine and no registry.
-It is based on Debian 13, and compiled there, with this machine's Node.js and npm. With HOLDFAST_BIN, a package of those
-programs takes the place of the Dockerfile's build stage. On another release than 13, it includes copies of this
-machine's libraries.
+It is based on Debian 13, and compiled there, with this machine's Node.js and npm, and GCC 16 from micromamba. With
+HOLDFAST_BIN, a package of those programs takes the place of the Dockerfile's build stage. On another release than 13,
+it includes copies of this machine's libraries.
 """
 
 import argparse
@@ -68,8 +68,9 @@ def build_stage_arguments(options: argparse.Namespace, work: pathlib.Path) -> li
         (cache / "holdfast-npm").mkdir(exist_ok=True)
         shutil.copytree(cache / "holdfast-npm", work / "npm", symlinks=True)
         nodejs.copy_to(work / "node")
+        subprocess.run([ROOT / "ops/install-gcc", work / "gcc/gcc"], check=True, stdout=sys.stderr)
         return [f"--volume={compiled}:/root/.cache/holdfast-bazel", f"--volume={work}/npm:/root/.cache/holdfast-npm",
-                f"--build-context=node={work}/node"]
+                f"--build-context=node={work}/node", f"--build-context=gcc={work}/gcc"]
     os.environ.update(DEB_BUILD_OPTIONS="noautodbgsym", DPKG_DEB_COMPRESSOR_TYPE="gzip", DPKG_DEB_COMPRESSOR_LEVEL="1")
     deb.build(options.programs.absolute(), work / "stage/package")
     if platform.freedesktop_os_release().get("VERSION_CODENAME") != SUITE:

@@ -16,15 +16,13 @@ import hashlib
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 import tempfile
 import time
 
 from tidy import ROOT, is_test
 
-# Earlier versions also run the checks on system headers, which takes much longer.
-PROGRAM = shutil.which("clang-tidy-22") or "clang-tidy"
+PROGRAM = "clang-tidy-22"
 NOTES = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "holdfast-lint"
 NOTE_DAYS_MAX = 30
 INCLUDE = re.compile(r'^(?:#include|import) "([^"]+)"', re.M)

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable
 import cases
 import clang_tidy
 import linters
+import old_files
 import local_names
 import test_scripts
 from build_files import add_dep, short_label
@@ -42,12 +43,12 @@ def the_list_of_long_functions_only_shrinks() -> None:
 
 def old_files_may_move() -> None:
     entries = ["# Why.", "one.cc", "cli/two.cc"]
-    young, problems = linters.young_files(["new/room/one.cc", "cli/two.cc", "node/two.cc", "someone.cc"], entries)
+    young, problems = old_files.young_files(["new/room/one.cc", "cli/two.cc", "node/two.cc", "someone.cc"], entries)
     expect_equal((young, problems), (["node/two.cc", "someone.cc"], []), "young files")
 
 
 def entries_must_mean_one_file() -> None:
-    _, problems = linters.young_files(["a/one.cc", "b/one.cc"], ["one.cc", "two.cc"])
+    _, problems = old_files.young_files(["a/one.cc", "b/one.cc"], ["one.cc", "two.cc"])
     expect_equal([problem.split(" ")[0] for problem in problems],
                  ["ops/lint/old_files.txt:1:", "ops/lint/old_files.txt:2:"], "places of problems")
 

@@ -14,7 +14,7 @@ import subprocess
 import sys
 import tempfile
 
-CLANG = ["clang-19", "-std=c++23", "-iquote.", "-iquotebuild/bin", "-w", "-DBOOST_ASIO_NO_DEPRECATED",
+CLANG = ["clang-22", "@compile_flags.txt", "-w", "-DBOOST_ASIO_NO_DEPRECATED",
          "-DSPDLOG_FMT_EXTERNAL", "-DSPDLOG_COMPILED_LIB"]
 INCLUDE = re.compile(r'^#include ([<"][^>"]+[>"])', re.M)
 # A header below such a line may depend on a macro, so it is not precompiled.

@@ -19,6 +19,7 @@ PROGRAMS = "//node:holdfastd + //ops/cli:holdfast + //ops/sendmail:sendmail + //
 # Options that override each other -> what the last of them must be. Both are regular expressions.
 COMPILER = {
     "-O.*": "-O[123]",
+    "-f(no-)?(PIC|PIE|pic|pie)": "-fPIE",
     "-f(no-)?stack-protector.*": "-fstack-protector-strong",
     "-f(no-)?stack-clash-protection": "-fstack-clash-protection",
     "-W.*format-security": "-Werror=format-security",
@@ -27,7 +28,7 @@ COMPILER = {
     **{"x86_64": {"-fcf-protection.*": "-fcf-protection"},
        "aarch64": {"-mbranch-protection.*": "-mbranch-protection=standard"}}.get(platform.machine(), {}),
 }
-LINKER = {"(no)?relro": "relro", "now|lazy": "now", "-(no-)?pie": "(-pie)?", "--build-id.*": "--build-id=sha1"}
+LINKER = {"(no)?relro": "relro", "now|lazy": "now", "-(no-)?pie": "-pie", "--build-id.*": "--build-id=sha1"}
 
 
 def missing(arguments: list[str], rules: dict[str, str]) -> list[str]:

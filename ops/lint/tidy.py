@@ -6,9 +6,11 @@ Prints `file:line: what is wrong` and ends with a count; exit 1 when anything wa
 import pathlib
 import posixpath
 import re
+import shutil
 import subprocess
 import sys
 
+import old_files
 from error_texts import check_error_texts
 from functions import LONG_FUNCTIONS, check_functions
 from python_imports import check_imports
@@ -106,11 +108,12 @@ def check_sizes(path, lines, report):
 
 
 def check_format(paths, report):
-    if " version 14." not in subprocess.check_output(["clang-format", "--version"], text=True):
-        print("lint: the format is not checked, because it is that of clang-format 14 (Debian 12)")
+    if not shutil.which("clang-format-22"):
+        print("lint: the format is not checked, because this system has no clang-format-22")
         return
+    paths, _ = old_files.young_files(paths, old_files.entries())
     for begin in range(0, len(paths), 50):
-        run = subprocess.run(["clang-format", "--dry-run", *paths[begin:begin + 50]], cwd=ROOT, capture_output=True,
+        run = subprocess.run(["clang-format-22", "--dry-run", *paths[begin:begin + 50]], cwd=ROOT, capture_output=True,
                              text=True, check=False)
         seen = set()
         for match in re.finditer(r"^([^\s:]+):(\d+):\d+: .*clang-format-violations", run.stderr, re.M):

@@ -38,6 +38,7 @@ SENDMAIL_LINKS = {
     "share/man/man1/newaliases.1": "../man8/sendmail.8",
     "share/man/man1/mailq.1": "../man8/sendmail.8",
 }
+ELF_POSITION_INDEPENDENT = 3  # ET_DYN.
 TRUST_PACKAGES = ("ca-certificates", "dns-root-data")
 
 
@@ -57,6 +58,13 @@ def put(path: pathlib.Path, content: bytes, mode: int = 0o644) -> None:
     fresh.write_bytes(content)
     fresh.chmod(mode)
     fresh.rename(path)
+
+
+def put_program(path: pathlib.Path, program: pathlib.Path) -> None:
+    content = program.read_bytes()
+    if content.startswith(b"\x7fELF") and content[16] != ELF_POSITION_INDEPENDENT:
+        raise OSError(f"{program} is not position-independent; build it with ops/dev build --release")
+    put(path, content, 0o755)
 
 
 def units() -> list[pathlib.Path]:
@@ -107,7 +115,7 @@ def explain(programs: pathlib.Path) -> dict[str, str]:
 def install(programs: pathlib.Path, place: pathlib.Path) -> None:
     """All but the units."""
     for path, program in PROGRAMS.items():
-        put(place / path, find(programs, program).read_bytes(), 0o755)
+        put_program(place / path, find(programs, program))
     put(place / "lib/holdfast/certbot-hook", (ROOT / "ops/package/certbot-hook").read_bytes(), 0o755)
     for path, text in explain(programs).items():
         put(place / path, text.encode())
@@ -129,7 +137,7 @@ def install(programs: pathlib.Path, place: pathlib.Path) -> None:
 def install_sendmail(programs: pathlib.Path, place: pathlib.Path, settings: pathlib.Path) -> None:
     """All but the units. sendmail.conf goes to the directory `settings`."""
     for path, program in SENDMAIL.items():
-        put(place / path, find(programs, program).read_bytes(), 0o755)
+        put_program(place / path, find(programs, program))
     for file in (settings / "sendmail.conf", place / "share/man/man8/sendmail.8"):
         put(file, (ROOT / "ops/sendmail" / file.name).read_bytes())
     for path, destination in SENDMAIL_LINKS.items():

@@ -37,7 +37,7 @@ def needed_by(programs: Iterable[pathlib.Path], target: Target = NATIVE) -> dict
     return {path: package for path, package in packages.items() if package != "libc6"}
 
 
-def copy(library: pathlib.Path, package: str, directory: pathlib.Path) -> None:
+def copy(library: pathlib.Path, package: str, directory: pathlib.Path, target: Target = NATIVE) -> None:
     """A library of Debian stays as it is. Another loses its symbols and its search path, which Debian's lack."""
     if not package and library.name not in GCC_RUNTIME:
         raise FileNotFoundError(f"{library} is not from a Debian package, so its licence is unknown")
@@ -45,7 +45,7 @@ def copy(library: pathlib.Path, package: str, directory: pathlib.Path) -> None:
     # A running node may have loaded the file that is there.
     fresh = shutil.copyfile(library, directory / f"{library.name}.new")
     if not package:
-        subprocess.run(["strip", "--strip-unneeded", "--remove-section=.comment", fresh], check=True)
+        subprocess.run([target.strip, "--strip-unneeded", "--remove-section=.comment", fresh], check=True)
         subprocess.run(["patchelf", "--remove-rpath", fresh], check=True)
     fresh.chmod(0o644)
     fresh.rename(directory / library.name)

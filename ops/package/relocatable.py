@@ -56,7 +56,7 @@ def bundle_libraries(place: pathlib.Path, paths: list[str], target: Target = NAT
     """For the programs at `paths` below `place`. Adds their licences."""
     needed = libraries.needed_by((place / path for path in paths), target)
     for library, package in needed.items():
-        libraries.copy(library, package, place / LIBRARIES)
+        libraries.copy(library, package, place / LIBRARIES, target)
     for path in paths:
         # The loader ignores $ORIGIN without /proc, and when a set-user-ID or set-group-ID program runs sendmail.
         search = f"$ORIGIN/{posixpath.relpath(LIBRARIES, posixpath.dirname(path))}:{PREFIX / LIBRARIES}"

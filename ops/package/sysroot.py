@@ -1,4 +1,4 @@
-"""Debian's libraries for arm64, unpacked below the cache for `ops/dev package --arch arm64`.
+"""Debian's libraries and GCC's C++ library for arm64, unpacked below the cache for `ops/dev package --arch arm64`.
 
   sysroot.py PACKAGE...    updates them, and prints the path of a compiler that uses them
 
@@ -18,6 +18,8 @@ import base_system
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "holdfast-arm64"
 ROOT = CACHE / "root"
+GCC = "opt/gcc"  # Below ROOT.
+GCC_PACKAGES = ["libstdcxx=16", "libgcc=16", "libstdcxx-devel_linux-aarch64=16", "libgcc-devel_linux-aarch64=16"]
 
 
 def apt_get(*arguments: str) -> str:
@@ -56,6 +58,14 @@ def fill(packages: list[str]) -> None:
         link.symlink_to(os.path.relpath(target, link.parent))
 
 
+def add_gcc_library() -> pathlib.Path:
+    """Returns the directory for clang's --gcc-install-dir."""
+    subprocess.run(["micromamba", "create", "--yes", "--quiet", "--no-deps", "--platform=linux-aarch64",
+                    "--override-channels", "--channel=conda-forge", f"--prefix={ROOT / GCC}", *GCC_PACKAGES],
+                   check=True, stdout=sys.stderr)
+    return next((ROOT / GCC).glob("lib/gcc/aarch64-*/16*"))
+
+
 def update(packages: list[str]) -> pathlib.Path:
     """The compiler's name changes with the packages' versions, so that Bazel then compiles everything again."""
     for folder in ("lists/partial", "archives/partial"):
@@ -64,12 +74,13 @@ def update(packages: list[str]) -> pathlib.Path:
     (CACHE / "sources.list").write_text("\n".join(sources) + "\n")
     apt_get("update")
     versions = sorted(apt_get("install", "--simulate", *packages).splitlines())
-    compiler = ROOT / f"clang-{hashlib.sha256(str(versions).encode()).hexdigest()[:12]}"
+    compiler = ROOT / f"clang-{hashlib.sha256(str(versions + GCC_PACKAGES).encode()).hexdigest()[:12]}"
     if not compiler.exists():
         fill(packages)
-        clang = shutil.which("clang-19") or "clang"
-        compiler.write_text(
-            f'#!/bin/sh\nexec {clang} --target=aarch64-linux-gnu --sysroot={shlex.quote(str(ROOT))} "$@"\n')
+        command = ["clang-22", "--target=aarch64-linux-gnu", f"--sysroot={ROOT}",
+                   f"--gcc-install-dir={add_gcc_library()}", "--start-no-unused-arguments", f"-L{ROOT / GCC}/lib",
+                   "--end-no-unused-arguments"]
+        compiler.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
         compiler.chmod(0o755)
     return compiler
 
@@ -78,4 +89,4 @@ if __name__ == "__main__":
     try:
         print(update(sys.argv[1:]))
     except (OSError, subprocess.CalledProcessError) as error:
-        sys.exit(f"ops/dev: cannot get Debian's libraries for arm64: {error}")
+        sys.exit(f"ops/dev: cannot get the libraries for arm64: {error}")

@@ -29,5 +29,5 @@ def of(program: pathlib.Path) -> Target:
     compiler = next(sysroot.ROOT.glob("clang-*"), None)
     if not compiler:
         raise FileNotFoundError(f"this machine lacks the libraries of {program}; run ops/dev build --arch arm64")
-    return Target("aarch64", sysroot.ROOT, ("qemu-aarch64", "-L", str(sysroot.ROOT)), (str(compiler), "-fuse-ld=lld"),
-                  "aarch64-linux-gnu-strip")
+    qemu = ("qemu-aarch64", "-L", str(sysroot.ROOT), "-E", f"LD_LIBRARY_PATH=/{sysroot.GCC}/lib")
+    return Target("aarch64", sysroot.ROOT, qemu, (str(compiler), "-fuse-ld=lld"), "aarch64-linux-gnu-strip")

@@ -64,7 +64,7 @@ absl::Duration AdaptiveLimit::ClosedByBlockSince() const {
 }
 
 bool AdaptiveLimit::HasRefused(uint64_t mailbox) const {
-  return std::ranges::count(refused_mailboxes_, mailbox) > 0;
+  return std::ranges::contains(refused_mailboxes_, mailbox);
 }
 
 bool AdaptiveLimit::NoteRefused(uint64_t mailbox) {

@@ -317,7 +317,7 @@ absl::StatusOr<FileCheck> VerifyOpenFiles(Engine& engine, const ReadPace& pace) 
       check));
   for (const std::string& path : LiveTablesOf(engine)) {
     engine.held->Restore(path);
-    if (env->FileExists(path).IsNotFound() && std::ranges::count(LiveTablesOf(engine), path) > 0) {
+    if (env->FileExists(path).IsNotFound() && std::ranges::contains(LiveTablesOf(engine), path)) {
       check.damaged.push_back(path + ": the file is missing");
     }
     HOLDFAST_RETURN_IF_ERROR(NoteFileResult(VerifyTableFile(*env, path), pace, check));

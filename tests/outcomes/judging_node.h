@@ -214,7 +214,7 @@ class JudgingNode {
     const AttemptVerdict verdict = judge_.Judge(task, view, judge_.Observe(task, heard));
 
     const std::optional<OutcomeRule> rule = verdict.recipients[0].rule;
-    if (rule && std::ranges::count(rules_, RuleName(*rule)) == 0) rules_.push_back(RuleName(*rule));
+    if (rule && !std::ranges::contains(rules_, RuleName(*rule))) rules_.push_back(RuleName(*rule));
     const AttemptReport& report = verdict.report;
     if (report.HasOutcome(smtp::OutcomeClass::kPermanent)) return instead ? "b" : "B";
     queue::rows::UnitRow& unit = view.units[0].row;

@@ -177,7 +177,7 @@ class RefusalGenerator {
     do {
       drawn_.reply = Reply();
     } while (!drawn_.reply.starts_with("55") || drawn_.Meaning().explanation != nullptr ||
-             std::ranges::count(kCauses, drawn_.Meaning().cause) == 0);
+             !std::ranges::contains(kCauses, drawn_.Meaning().cause));
   }
 
   Random rng_;

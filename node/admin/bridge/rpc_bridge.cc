@@ -117,7 +117,7 @@ class RpcBridge::Impl {
   absl::Status CheckFirstAttempt(std::string_view change_id) {
     const size_t hash = std::hash<std::string_view>()(change_id);
     MutexLock lock(mutex_);
-    if (std::ranges::count(change_ids_, hash) > 0) {
+    if (std::ranges::contains(change_ids_, hash)) {
       return absl::UnknownError("the connection broke after this node had received the change");
     }
     if (change_ids_.size() >= kChangeIdsMax) change_ids_.pop_front();

@@ -29,7 +29,7 @@ void AddAddressProblems(const RefusedLoginMap& logins, const RouteSettings& rout
                         std::vector<Problem>* problems) {
   const std::string prefix = FindingText(LoginNameFrom(route, ""));
   for (const auto& [login, why] : logins) {
-    if (!login.starts_with(prefix) || std::ranges::count(*problems, why, &Problem::text) > 0)
+    if (!login.starts_with(prefix) || std::ranges::contains(*problems, why, &Problem::text))
       continue;
     problems->push_back(
         {Problem::kAddressLoginRefused, HostPortName(route.host, route.port), why, {"pool list"}});
@@ -105,7 +105,7 @@ std::vector<Problem> LoginProblems(const RefusedLoginMap& logins, const PolicySn
       continue;
     }
     const std::string text = format("mail is deferred: {}", found->second);
-    if (std::ranges::count(problems, text, &Problem::text) > 0) continue;
+    if (std::ranges::contains(problems, text, &Problem::text)) continue;
     // An OAuth login has several secrets, and the text says which one is at fault.
     const std::string& secret = route.login->password_secret;
     problems.push_back({Problem::kLoginRefused, secret, text,

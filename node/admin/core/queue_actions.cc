@@ -123,7 +123,7 @@ absl::Status QueueHandlers::ChooseConfirmed(const AdminCall& call, const QueueQu
     const std::optional<queue::QueueId> id = queue::QueueId::Parse(counted.queue_id());
     if (!id || !seen.insert(counted.queue_id()).second) continue;
     HOLDFAST_ASSIGN_OR_RETURN(std::optional<FoundMessage> found, FindHere(*id));
-    if (!found || std::ranges::count(late, found->group, &LateGroup::group) > 0 ||
+    if (!found || std::ranges::contains(late, found->group, &LateGroup::group) ||
         !queue::MatchesFilter(found->view, question.filter, question.now)) {
       continue;
     }

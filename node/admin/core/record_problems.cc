@@ -154,7 +154,7 @@ std::vector<Problem> MemberProblems(const admin::ClusterStatusResponse& cluster)
     problems.push_back({Problem::kNoQuorum, "", loss, status, ""});
   for (const admin::ClusterNode& node : cluster.nodes()) {
     const std::string id = std::to_string(node.node_id());
-    if (std::ranges::count(node.diverged_node_ids(), cluster.node_id()) > 0) {
+    if (std::ranges::contains(node.diverged_node_ids(), cluster.node_id())) {
       problems.push_back({Problem::kHistoriesDiffer, id,
                           format("the history of node {} differs from this node's", id), status});
     } else if (node.stalled() && node.diverged_node_ids().empty()) {

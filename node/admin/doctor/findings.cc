@@ -477,7 +477,7 @@ std::vector<PortProbe> PortsToProbe(const MemberFacts& member, smtp::DnsNotes& d
     if (port.proxied() || !IsExposed(port) || port.port() == 0) continue;
     const auto add = [&](const std::string& ip) {
       const SocketAddress address{ip, static_cast<uint16_t>(port.port())};
-      if (std::ranges::count(probes, address, &PortProbe::address) == 0)
+      if (!std::ranges::contains(probes, address, &PortProbe::address))
         probes.push_back({address, ""});
     };
     if (port.ip() != "0.0.0.0" && port.ip() != "::") {

@@ -34,7 +34,7 @@ std::string AddressEffectsOf(const MailRule& rule, const MessageActions& message
                              const smtp::Path& sender, const smtp::Path& recipient) {
   const smtp::AddressRewrite& to = *rule.each_address;
   std::vector<std::string_view> places;
-  if (std::ranges::count(message.rules, &rule) > 0) places.emplace_back("MAIL FROM");
+  if (std::ranges::contains(message.rules, &rule)) places.emplace_back("MAIL FROM");
   for (const std::string_view name : {"From", "Sender", "Reply-To", "To", "Cc"}) {
     const smtp::AddressField& field = *smtp::FindAddressField(name);
     const smtp::Path& address = field.role == smtp::AddressRole::kSender ? sender : recipient;

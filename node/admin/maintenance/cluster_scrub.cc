@@ -26,8 +26,8 @@ admin::NodeScrub ScrubOfAnswer(NodeId node, const absl::StatusOr<peer_call::Answ
 // A replaced node remains a peer for some seconds after it has left its last group.
 bool MayHaveReplica(NodeId node, const Groups& groups) {
   return std::ranges::any_of(groups.Statuses(), [node](const raft::GroupStatus& group) {
-    return group.voters.empty() || std::ranges::count(group.voters, node) > 0 ||
-           std::ranges::count(group.learners, node) > 0;
+    return group.voters.empty() || std::ranges::contains(group.voters, node) ||
+           std::ranges::contains(group.learners, node);
   });
 }
 

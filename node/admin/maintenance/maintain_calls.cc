@@ -63,7 +63,7 @@ absl::Status ForwardMaintain(const NodeEnv& env, const AdminCall& call,
                              const admin::NodeMaintainRequest& request,
                              admin::NodeMaintainResponse* response) {
   const NodeId node(request.node_id());
-  if (std::ranges::count(env.peers.peers(), node) == 0) {
+  if (!std::ranges::contains(env.peers.peers(), node)) {
     return WithRemedy(absl::NotFoundError(format("node {} is not a member", node.value())),
                       {"node list"});
   }

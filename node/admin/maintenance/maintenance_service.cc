@@ -184,7 +184,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     admin::ClusterStatusResponse cluster;
     HOLDFAST_RETURN_IF_ERROR(parts_.cluster.Status(&cluster));
     if (id >= cluster.next_node_id() ||
-        std::ranges::count(cluster.nodes(), id, &admin::ClusterNode::node_id) > 0) {
+        std::ranges::contains(cluster.nodes(), id, &admin::ClusterNode::node_id)) {
       return absl::OkStatus();
     }
     return absl::PermissionDeniedError(format("permission denied: node {} is not a member", id));

@@ -158,7 +158,7 @@ class MemberService final : public AdminMethods<admin::Members> {
       response->clear_domains();
       ClusterIdentity identity = IdentityOfSenders(request, dns);
       for (const RelayNode& one : members) {
-        if (std::ranges::count(identity.nodes, one.name, &RelayNode::name) == 0)
+        if (!std::ranges::contains(identity.nodes, one.name, &RelayNode::name))
           identity.nodes.push_back(one);
       }
       for (const std::string& domain : sending) CheckSpf(domain, identity, dns, response);

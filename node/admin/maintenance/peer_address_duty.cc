@@ -68,7 +68,7 @@ class PeerAddressDuty {
     const absl::StatusOr<std::vector<std::string>> ips = ResolvePeer(address);
     // A connection that works is left alone.
     name.is_substituted = absl::IsUnavailable(ips.status()) && (name.is_substituted || !answers);
-    if (!answers || !ips.ok() || std::ranges::count(*ips, name.ip) > 0) return;
+    if (!answers || !ips.ok() || std::ranges::contains(*ips, name.ip)) return;
     name.ip = ips->size() == 1 ? ips->front() : ConnectToPeer(address).value_or(name.ip);
   }
 

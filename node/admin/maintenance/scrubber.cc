@@ -184,7 +184,7 @@ absl::Status Scrubber::VerifyBodies(GroupId group) {
 }
 
 void Scrubber::Repair(admin::DamagedBody body) {
-  if (std::ranges::count(scrub_.damage(), KeyOfDamaged(body), KeyOfDamaged) > 0) return;
+  if (std::ranges::contains(scrub_.damage(), KeyOfDamaged(body), KeyOfDamaged)) return;
   const BodyRepair::Result result = repair_.Try(body, /*fetch=*/true);
   if (result == BodyRepair::Result::kIntact) CountRepaired(1);
   if (result != BodyRepair::Result::kPending) return;

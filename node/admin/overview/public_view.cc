@@ -25,7 +25,7 @@ void MakeTextsPublic(smtp::ReplyRules rules, google::protobuf::Message* message)
   for (const Field* const field : fields) {
     const bool is_text = field->type() == Field::TYPE_STRING;
     if (!is_text && field->type() != Field::TYPE_MESSAGE) continue;
-    const auto reduce = std::ranges::count(kReplyFields, std::string_view(field->name())) > 0
+    const auto reduce = std::ranges::contains(kReplyFields, std::string_view(field->name()))
                             ? smtp::PublicReason
                             : smtp::PublicSentence;
     if (field->is_repeated()) {

@@ -318,7 +318,7 @@ absl::Status MailImport::ExpandAliases(command::Enqueue* enqueue) const {
     }
     HOLDFAST_RETURN_IF_ERROR(found.status());
     // An alias that lists itself is a mailbox, and its other targets may have the message already.
-    if (!found->aliased || std::ranges::count(found->targets, address) > 0) {
+    if (!found->aliased || std::ranges::contains(found->targets, address)) {
       *envelope.add_recipients() = one;
       continue;
     }

@@ -209,7 +209,7 @@ std::vector<std::string> LeftToDo(const admin::Backup& backup, const PolicySetti
         "DKIM keys sign only if their DNS records exist; `holdfast dkim list` shows missing "
         "records");
   }
-  if (std::ranges::count(records, "members", &admin::BackupRecord::kind) > 0) {
+  if (std::ranges::contains(records, "members", &admin::BackupRecord::kind)) {
     lines.push_back(
         "the nodes keep their own ports and addresses; `holdfast backup show FILE --members` "
         "prints the old ones for `holdfast apply`");

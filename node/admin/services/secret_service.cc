@@ -40,7 +40,7 @@ std::vector<std::string> UsesOf(const PolicySettings& policy, const std::string&
     uses.emplace_back("page_login");
   }
   if (policy.forwarding && (policy.forwarding->secret == name ||
-                            std::ranges::count(policy.forwarding->imported_secrets, name) > 0)) {
+                            std::ranges::contains(policy.forwarding->imported_secrets, name))) {
     uses.emplace_back("forwarding");
   }
   for (const DirectorySettings& one : policy.directories) {

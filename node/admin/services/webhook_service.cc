@@ -265,7 +265,7 @@ class WebhookService final : public AdminMethods<admin::Webhooks> {
     if (request.discard()) {
       const admin::SetAsideEvents aside = SetAsideEventsOf(*records, row->name);
       if (!id.empty() &&
-          std::ranges::count(aside.events(), id, &admin::SetAsideEvents::Event::id) == 0) {
+          !std::ranges::contains(aside.events(), id, &admin::SetAsideEvents::Event::id)) {
         return WithRemedy(absl::NotFoundError("that event is not set aside"), {"webhook list"});
       }
     } else if (parts_.history == nullptr) {

@@ -72,7 +72,7 @@ void DirectorySync::Stop() {
 void DirectorySync::OnRows(const TableUpdate& update) {
   MutexLock lock(mutex_);
   std::erase_if(rows_, [&update](const auto& row) {
-    return update.reset || std::ranges::count(update.cleared_lists, row.first.first) > 0;
+    return update.reset || std::ranges::contains(update.cleared_lists, row.first.first);
   });
   for (const TableUpdate::Row& row : update.rows) {
     if (row.value) {

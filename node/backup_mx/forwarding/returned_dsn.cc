@@ -38,7 +38,7 @@ std::string_view ReturnedHeaderOf(const smtp::Report& report) {
 std::string AuthorsFieldsOf(std::string_view header) {
   std::string kept;
   while (const std::optional<smtp::HeaderField> field = smtp::TakeField(header)) {
-    if (std::ranges::count(kAuthorsFields, smtp::ToLowerAscii(field->name)) > 0)
+    if (std::ranges::contains(kAuthorsFields, smtp::ToLowerAscii(field->name)))
       kept += format("{}: {}\r\n", field->name, Trimmed(field->text));
   }
   return kept;

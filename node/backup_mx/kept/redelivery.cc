@@ -177,7 +177,7 @@ absl::StatusOr<std::vector<std::pair<RedeliveryPlan, SelectedMail>>> SplitOffAli
     HOLDFAST_ASSIGN_OR_RETURN(const Resolution found, ExpandAlias(address, policy, plan.lists));
     // An alias that lists itself is a mailbox, and its other targets have their own copies. Held
     // mail must stay held, which redirected mail does not.
-    if (!found.aliased || std::ranges::count(found.targets, address) > 0 ||
+    if (!found.aliased || std::ranges::contains(found.targets, address) ||
         mail.copies[i].letter().has_held_reason())
       continue;
     if (found.targets.size() > kRedeliveredTargetsMax) {

@@ -18,7 +18,7 @@ void AddOwnMailboxes(const TableReader& reader, const PolicySnapshot& policy,
                      const std::string& domain, MailboxProbe* probe) {
   std::vector<ProbedMailbox>& all = probe->mailboxes;
   const auto add = [&all](const std::string& address, bool known) {
-    const bool is_new = std::ranges::count(all, address, &ProbedMailbox::address) == 0;
+    const bool is_new = !std::ranges::contains(all, address, &ProbedMailbox::address);
     if (!address.empty() && is_new && all.size() < kOwnMailboxesMax)
       all.push_back({address, true, known});
   };

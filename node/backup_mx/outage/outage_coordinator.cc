@@ -363,7 +363,7 @@ void OutageCoordinator::SendNotices() {
   for (const auto& [name, watched] : watched_) {
     // The oldest that is not queued yet, as soon as it is replicated.
     const std::vector<OutageNotice>& pending = watched.monitor.state().notices;
-    if (pending.empty() || std::ranges::count(watched.stored.notices, pending.front()) == 0)
+    if (pending.empty() || !std::ranges::contains(watched.stored.notices, pending.front()))
       continue;
     return notices_.Begin({name, pending.front()});
   }

@@ -67,7 +67,7 @@ OutageService::OutageService(OutageParts parts, queue::AttemptPermits& permits, 
 void OutageService::OnRows(const TableUpdate& update) {
   rows_changed_ = true;
   const auto cleared = [&update](std::string_view list) {
-    return update.reset || std::ranges::count(update.cleared_lists, list) > 0;
+    return update.reset || std::ranges::contains(update.cleared_lists, list);
   };
   std::map<std::string, OutageRows::Primary> former;
   if (cleared(kPrimariesList)) former.swap(rows_.primaries);
@@ -239,7 +239,7 @@ void OutageService::AddDoubts(const AttemptTask& task, const queue::MessageView&
 
 void OutageService::OnVerdict(const AttemptVerdict& verdict) {
   const auto is_guarded = [](const RecipientRuling& one) {
-    return one.rule && std::ranges::count(kPrimaryRules, *one.rule) > 0;
+    return one.rule && std::ranges::contains(kPrimaryRules, *one.rule);
   };
   if (std::ranges::any_of(verdict.recipients, is_guarded))
     parts_.status.deferred_refusals().Increment();

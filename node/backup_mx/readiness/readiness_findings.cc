@@ -30,7 +30,7 @@ ReadinessFinding MakeFinding(Verdict verdict, std::string subject, const std::st
 std::string NamesOfNodes(const MxCluster& cluster, const NodeIds& ids) {
   std::vector<std::string> names;
   for (const MxNode& node : cluster.nodes) {
-    if (std::ranges::count(ids, node.id) == 0) continue;
+    if (!std::ranges::contains(ids, node.id)) continue;
     names.push_back(IsQualifiedName(node.name) ? node.name : format("node {}", node.id));
   }
   return absl::StrJoin(names, ", ");
@@ -80,7 +80,7 @@ bool FollowMxHost(const std::string& host, const std::vector<smtp::IpAddress>& a
   bool is_node = false;
   for (const MxNode& node : cluster.nodes) {
     AddressSet common = AllAddressesOf(node, dns);
-    std::erase_if(common, [&](const auto& one) { return std::ranges::count(addresses, one) == 0; });
+    std::erase_if(common, [&](const auto& one) { return !std::ranges::contains(addresses, one); });
     if (common.empty()) continue;
     is_node = check->access[node.id].published = true;
     AddAccess(host, common, cluster, &check->access[node.id]);
@@ -120,7 +120,7 @@ void AdviseMxRecords(const std::string& domain, const MxCluster& cluster, const 
   const int preference = survey.own_preference.value_or(std::min(
       survey.other_preference.value_or(kPreferenceStep) + kPreferenceStep, kPreferenceMax));
   for (const MxNode& node : cluster.nodes) {
-    if (std::ranges::count(missing, node.id) == 0 || !IsQualifiedName(node.name)) continue;
+    if (!std::ranges::contains(missing, node.id) || !IsQualifiedName(node.name)) continue;
     finding->publish.push_back({domain, "MX", format("{} {}", preference, node.name),
                                 survey.is_null && finding->publish.empty()});
   }

@@ -174,7 +174,7 @@ std::optional<ProbePlan> VerificationCore::PlanUpkeep(const VerificationFacts& d
   for (const std::string& spelling : known) {
     if (plan.addresses.empty() || plan.witnesses == kWitnessesMax) break;
     const LocalPart witness = LocalPart::Of(spelling);
-    if (std::ranges::count(plan.addresses, witness.key, &LocalPart::key) > 0) continue;
+    if (std::ranges::contains(plan.addresses, witness.key, &LocalPart::key)) continue;
     plan.addresses.push_back(witness);
     ++plan.witnesses;
   }

@@ -86,7 +86,7 @@ absl::Status MailingRules::ApplyTo(const smtp::MessageTemplate& compiled,
   for (const smtp::MatchedAddress& one : matched) {
     StoreRewrite(one, &rules);
     if (one.rewrite != message_.header.Find(smtp::kFromField, from_) &&
-        std::ranges::count(message_.rules, one.rewrite->rule, &MailRule::name) == 0)
+        !std::ranges::contains(message_.rules, one.rewrite->rule, &MailRule::name))
       AddRuleName(one.rewrite->rule, &rules);
   }
   for (const MailRule* rule : actions.rules) rules.add_names(rule->name);

@@ -391,7 +391,7 @@ absl::Status ProviderMail::TranslateTags() {
   account_tags.merge(ReplaceAccountTags(subject, stored.has_value()));
   for (const std::string& name : account_tags) {
     const auto has_it = [&name](const std::vector<JsonValue>& members) {
-      return std::ranges::count(members, name, &JsonValue::name) > 0;
+      return std::ranges::contains(members, name, &JsonValue::name);
     };
     if (has_it(variables) ||
         std::ranges::any_of(personalizations, has_it, &Personalization::variables)) {

@@ -144,7 +144,7 @@ class PolicyServers::Session final : public smtp::SessionCheck {
       case Kind::kLog:
         return Record(server, kAccepted, question, answer.action);
       case Kind::kPrepend:
-        if (fields_.size() < kPrependedFieldsMax && std::ranges::count(fields_, answer.field) == 0)
+        if (fields_.size() < kPrependedFieldsMax && !std::ranges::contains(fields_, answer.field))
           fields_.push_back(answer.field);
         return Record(server, kAccepted, question, "");
       case Kind::kDeferIfReject:

@@ -218,7 +218,7 @@ FieldEffect EffectOfJsonOption(const JsonValue& option) {
 void NoteIgnoredOption(std::string_view name, std::string_view reason,
                        std::vector<std::string>& ignored) {
   std::string note = smtp::Printable(format("{}: {}", name.substr(0, 64), reason), 200);
-  if (ignored.size() < kIgnoredOptionsMax && std::ranges::count(ignored, note) == 0) {
+  if (ignored.size() < kIgnoredOptionsMax && !std::ranges::contains(ignored, note)) {
     ignored.push_back(std::move(note));
   }
 }

@@ -57,7 +57,7 @@ std::shared_ptr<const OwnHosts> OwnHostRegistry::Current() {
   const absl::Duration now = clock_.SinceBoot();
   MutexLock lock(mutex_);
   // A node that is starting may not know its peers at all.
-  const bool incomplete = members_read_.empty() || std::ranges::count(members_read_, "") > 0;
+  const bool incomplete = members_read_.empty() || std::ranges::contains(members_read_, "");
   if (current_ == nullptr || now - read_ >= kReadInterval ||
       (incomplete && members_() != members_read_)) {
     read_ = now;

@@ -291,7 +291,7 @@ AttemptVerdict Decide(const AttemptFacts& facts) {
   // Otherwise the short waits for one recipient would use up the retry schedule of the others.
   const bool overrides_schedule =
       verdict.report.wait > absl::ZeroDuration() &&
-      std::ranges::count(verdict.recipients, OutcomeRule::kTemporary, &RecipientRuling::rule) > 0;
+      std::ranges::contains(verdict.recipients, OutcomeRule::kTemporary, &RecipientRuling::rule);
   verdict.report.is_extra |= overrides_schedule || verdict.report.wait == kRetryAtOnce;
   verdict.report.keeps_place &= verdict.report.wait == kRetryAtOnce;
   return verdict;

@@ -18,7 +18,7 @@ constexpr absl::Duration kNarrowedFor = absl::Hours(2);
 std::string MailboxAndSender(const RefusedMail& mail) { return mail.mailbox + " " + mail.sender; }
 
 bool IsInEvidence(const PauseTest& test, std::string_view coordinate) {
-  return std::ranges::count(test.refused, Crc32c(coordinate)) > 0;
+  return std::ranges::contains(test.refused, Crc32c(coordinate));
 }
 
 void AddCoordinate(std::string_view coordinate, PauseTest* test) {

@@ -17,7 +17,7 @@ constexpr int kLooksPerSecond = 50;  // In the long run.
 absl::Duration LookRound(size_t units) { return absl::Seconds(units) / kLooksPerSecond; }
 
 void SendFrom(const std::string& address, const PathView& view, AttemptTask& task) {
-  if (std::ranges::count(view.open, address) == 0) return;
+  if (!std::ranges::contains(view.open, address)) return;
   if (task.source == nullptr && address == view.path.own) return;
   if (task.source == nullptr) task.source = std::make_shared<Source>();
   task.source->trial = address;
@@ -40,7 +40,7 @@ bool NeedsEvidence(const AttemptTask& task, const smtp::RecipientOutcome& one) {
 }
 
 bool HasRule(const AttemptVerdict& verdict, OutcomeRule rule) {
-  return std::ranges::count(verdict.recipients, rule, &RecipientRuling::rule) > 0;
+  return std::ranges::contains(verdict.recipients, rule, &RecipientRuling::rule);
 }
 
 // By the rule other_address, after a 5xx. Nodes that only failed to connect are in both lists.
@@ -330,7 +330,7 @@ UnprovenMail::Step UnprovenMail::AskWitness(const PathView& view, const Waiting&
   PathView usable = view;
   for (const std::string& address : mail.failed) std::erase(usable.open, address);
   // Greylisting needs the same address again.
-  const std::string other = std::ranges::count(usable.open, mail.deferring) > 0
+  const std::string other = std::ranges::contains(usable.open, mail.deferring)
                                 ? mail.deferring
                                 : evidence_.BestOther(usable);
   const bool is_overdue = view.now >= Deadline(view, mail.since);

@@ -270,7 +270,7 @@ void WideRefusals::Move(const Case& of, int addresses_max, WideFacts* facts) {
   };
   const std::vector<std::string> open = OpenAddresses(of.path, of.pauses, of.now);
   const bool is_trial = of.task.source && !of.task.source->trial.empty() &&
-                        std::ranges::count(open, of.task.source->trial) == 0;
+                        !std::ranges::contains(open, of.task.source->trial);
   const bool is_new = block(of.path.used);
   // Mail that has avoided this node's paused address has moved once already.
   if (std::count(open.begin(), open.end(), of.path.own) == 0) block(of.path.own);

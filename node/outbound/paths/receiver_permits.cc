@@ -142,7 +142,7 @@ void ReceiverPermits::Reset(const std::string& destination, const std::string& s
 void ReceiverPermits::Tick() {
   const std::shared_ptr<const AddressClaims> claims = parts_.holders.Current();
   for (const auto& [ip, holders] : claims->own) {
-    if (std::ranges::count(holders, parts_.self, &AddressHolder::node) > 0)
+    if (std::ranges::contains(holders, parts_.self, &AddressHolder::node))
       own_address_ = ip.ToString();
   }
   std::vector<uint64_t> of_peers;

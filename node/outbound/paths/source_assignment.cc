@@ -209,7 +209,7 @@ std::string SourceAssignment::RestrictToLogin(const Mail& mail, const NextHopSit
   request->usable = PathTo(mail, site).addresses;
   std::string reason;
   for (const auto& [address, why] : parts_.logins->PausedAddresses(route)) {
-    if (std::ranges::count(request->usable, address) == 0) continue;
+    if (!std::ranges::contains(request->usable, address)) continue;
     request->paused.push_back(address);
     reason = why;
   }

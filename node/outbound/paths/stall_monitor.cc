@@ -210,7 +210,7 @@ std::vector<Source> StallMonitor::SourcesToCompare(const View& view,
   std::set<NodeId> nodes = {view.path.HolderOf(view.path.used)};
   for (const Source& source : parts_.sources.SourcesOf(view.task)) {
     const std::string address = SourceAssignment::NameOn(view.path, source);
-    if (!source.For(stage.hop.endpoint.address) || std::ranges::count(view.open, address) == 0) {
+    if (!source.For(stage.hop.endpoint.address) || !std::ranges::contains(view.open, address)) {
       continue;
     }
     const auto last = [&](uint64_t bytes) { return LastDelivery(view.path, source, stage, bytes); };

@@ -106,7 +106,7 @@ bool AddressHolders::Offers(const smtp::IpAddress& ip) {
   MutexLock lock(mutex_);
   const std::vector<smtp::IpAddress> held = HeldInPools();
   const std::vector<smtp::IpAddress>& outgoing = Local().outgoing;
-  return std::count(held.begin(), held.end(), ip) > 0 || std::ranges::count(outgoing, ip) > 0;
+  return std::count(held.begin(), held.end(), ip) > 0 || std::ranges::contains(outgoing, ip);
 }
 
 std::shared_ptr<const AddressClaims> AddressHolders::Current() {

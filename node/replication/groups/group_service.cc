@@ -36,7 +36,7 @@ bool MustPassOn(const Groups& groups, const BeatTable& beats, NodeId peer,
   const KnownLeader leader = groups.LeaderOf(GroupId{propose.group()});
   if (leader.here || !ProposalGuard::HandlesMail(propose.command())) return false;
   const std::optional<HeardBeat> heard = beats.Of(peer);
-  return heard && std::ranges::count(heard->beat.fitness().unreachable(), leader.node.value()) > 0;
+  return heard && std::ranges::contains(heard->beat.fitness().unreachable(), leader.node.value());
 }
 
 }  // namespace

@@ -43,7 +43,7 @@ bool HaveOtherFirstTokens(const peer_call::StoreOrigin& a, const peer_call::Stor
 Formation CompareFormations(const peer_call::Hello& said, const peer_call::Hello& own) {
   const auto has_store = [](const peer_call::Hello& one) { return one.begun() || one.has_store(); };
   const auto follows = [](const peer_call::Hello& later, const peer_call::Hello& earlier) {
-    return std::ranges::count(later.store().recovered_from(), earlier.incarnation()) > 0;
+    return std::ranges::contains(later.store().recovered_from(), earlier.incarnation());
   };
   if (!has_store(said) || !has_store(own)) return Formation::kSame;
   if (HaveOtherFirstTokens(said.store(), own.store())) return Formation::kUnrelated;

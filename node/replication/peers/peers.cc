@@ -19,7 +19,7 @@ NodeCalls Peers::CallAll(const std::vector<NodeId>& nodes, const peer_call::Requ
     }
   }
   // Last, because it may take as long as the others.
-  if (std::ranges::count(nodes, self) > 0) answer_here(calls.answers_[self].Callback());
+  if (std::ranges::contains(nodes, self)) answer_here(calls.answers_[self].Callback());
   return calls;
 }
 

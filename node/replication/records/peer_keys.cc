@@ -18,7 +18,7 @@ constexpr int kKeyChecksMax = 30;
 constexpr absl::Duration kKeyCheckInterval = absl::Milliseconds(100);
 
 bool ListsKey(const peer_call::Beat& beat, const std::string& key_id) {
-  return std::ranges::count(beat.secrets_key_ids(), key_id) > 0;
+  return std::ranges::contains(beat.secrets_key_ids(), key_id);
 }
 
 std::optional<HeardBeat> RecentHeartbeat(const Peers& peers, NodeId peer, const Clock& clock) {

@@ -73,7 +73,7 @@ void CollectFields(const google::protobuf::Message& message, const std::string& 
   values.ListFields(message, &fields);
   for (const RecordField* field : fields) {
     std::string_view own = field->name();
-    if (field->type() == RecordField::TYPE_BYTES || std::ranges::count(kUnauditedFields, own) > 0)
+    if (field->type() == RecordField::TYPE_BYTES || std::ranges::contains(kUnauditedFields, own))
       continue;
     if (own.ends_with("_us")) own.remove_suffix(3);
     const bool is_wrapper = own == "settings" || own == "seconds";

@@ -27,7 +27,7 @@ std::set<NodeId> ClusterDuties::FindUnreachable(const std::vector<raft::GroupSta
 bool ClusterDuties::IsReportedUnreachable(NodeId node) const {
   return std::ranges::any_of(parts_.peers.peers(), [this, node](NodeId reporter) {
     const std::optional<HeardBeat> heard = HeardLately(reporter);
-    return heard && std::ranges::count(heard->beat.fitness().unreachable(), node.value()) > 0;
+    return heard && std::ranges::contains(heard->beat.fitness().unreachable(), node.value());
   });
 }
 

@@ -35,7 +35,7 @@ void LimitBodies(const NodeEnv& env, raft::GroupHost& host) {
     if (env.clock.SinceBoot() - last.heard >= Peers::kSilentAfter) continue;
     const peer_call::Fitness& fitness = last.beat.fitness();
     if (fitness.refuses_bodies()) full.insert(node);
-    if (std::ranges::count(voters, node) == 0) continue;
+    if (!std::ranges::contains(voters, node)) continue;
     others.push_back({fitness.below_floor()});
     if (fitness.has_queue_bytes()) others.back().queue_bytes = fitness.queue_bytes();
   }

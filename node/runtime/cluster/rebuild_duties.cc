@@ -162,7 +162,7 @@ void RebuildDuties::Report(const DutyPass& pass) {
     parts_.groups.Propose(kControlGroup, std::move(command), {}, pass.UntilAnswered());
   };
   const auto votes = [this](const raft::GroupStatus& group) {
-    return std::ranges::count(group.voters, parts_.self) > 0;
+    return std::ranges::contains(group.voters, parts_.self);
   };
   for (const NodeRow& row : rows) {
     const RebuildRow::Phase phase = row.rebuild.phase;

@@ -61,7 +61,7 @@ std::set<NodeId> DivergedFrom(NodeId node, const std::vector<NodeId>& members,
   const auto reports = [&beats](NodeId reporter, NodeId other) {
     const auto beat = beats.find(reporter);
     return beat != beats.end() &&
-           std::ranges::count(beat->second->fitness().diverged(), other.value()) > 0;
+           std::ranges::contains(beat->second->fitness().diverged(), other.value());
   };
   std::set<NodeId> diverged;
   for (const NodeId other : members) {
@@ -76,7 +76,7 @@ ReplicationFaults FindReplicationFaults(NodeId self, const std::vector<NodeId>& 
                                         const CurrentBeats& others) {
   ReplicationFaults faults;
   for (const auto& [node, evidence] : own.diverged) {
-    if (std::ranges::count(peers, node) > 0) faults.diverged[node] = evidence;
+    if (std::ranges::contains(peers, node)) faults.diverged[node] = evidence;
   }
   for (const NodeId node : DivergedFrom(self, peers, others)) {
     faults.diverged.try_emplace(node, format("see the log of node {}", node.value()));

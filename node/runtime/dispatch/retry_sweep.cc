@@ -20,7 +20,7 @@ bool MayHaveFailedByNode(const queue::rows::UnitRow& unit) {
   return std::ranges::any_of(unit.recipients(), [](const queue::rows::RecipientRow& row) {
     const std::optional<OutcomeRule> rule = ParseOutcomeRule(row.rule());
     return row.end() == queue::rows::RecipientRow::OPEN &&
-           (row.code() == 0 || (rule && std::ranges::count(kPathRules, *rule) > 0));
+           (row.code() == 0 || (rule && std::ranges::contains(kPathRules, *rule)));
   });
 }
 

@@ -224,7 +224,7 @@ class Maker {
     event.set_message_id(message.message_id);
     SetTime(at, event.mutable_time());
     // The sender's application would take the result of a copy for that of its own recipient.
-    if (message.labels && std::ranges::count(message.labels->archive_copies, recipient) > 0)
+    if (message.labels && std::ranges::contains(message.labels->archive_copies, recipient))
       return event;
     if (!message.user.empty()) event.set_user(message.user);
     if (message.labels != nullptr) SetLabels(*message.labels, event);

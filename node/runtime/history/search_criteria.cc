@@ -188,7 +188,7 @@ SearchCriteria::TextFilter SearchCriteria::Filter() const {
       filter.texts.push_back(text);
       if (text.empty()) continue;
       for (std::string& needle : NeedlesOf(StoredPartOf(text))) {
-        if (std::ranges::count(filter.needles, needle) == 0)
+        if (!std::ranges::contains(filter.needles, needle))
           filter.needles.push_back(std::move(needle));
       }
     }

@@ -352,7 +352,7 @@ absl::Status SalvageUnconfirmed(const SalvageOptions& options, const Unconfirmed
                               raft::RawStore::Open(directory, {.only_group = group}));
     GroupSalvage(*store, group, files, lists, of_groups, &only).Run();
     for (const std::string& damage : store->damage()) {
-      if (std::ranges::count(outline->damage(), damage) == 0)
+      if (!std::ranges::contains(outline->damage(), damage))
         of_groups.add_problems(MendUtf8(damage));
     }
   }

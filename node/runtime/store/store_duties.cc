@@ -196,7 +196,7 @@ void StoreDuties::SettleOldStores() {
   const std::vector<std::string> kept = KeptStores(parts_.settings.data_dir);
   // A later store may get the name of a deleted one.
   std::erase_if(kept_mail_,
-                [&kept](const auto& one) { return std::ranges::count(kept, one.first) == 0; });
+                [&kept](const auto& one) { return !std::ranges::contains(kept, one.first); });
   for (const std::string& path : kept) {
     problem = ProblemOf(path);
     if (problem.remedy.verb == "queue import") break;

@@ -74,7 +74,7 @@ Problem SlowLogins::FindProblem() {
   Problem problem{Problem::kDirectoryLoginsFail, "", "", {"doctor"}};
   for (const auto& [name, error] : binds_.Failing(clock_.SinceBoot())) {
     const std::shared_ptr<const PolicySnapshot> policy = directories_.policy->Current();
-    if (std::ranges::count(policy->settings().directories, name, &DirectorySettings::name) == 0)
+    if (!std::ranges::contains(policy->settings().directories, name, &DirectorySettings::name))
       continue;
     problem.text = format("all logins at directory {} fail: {}", name, error);
     problem.defers_mail = true;

@@ -73,7 +73,7 @@ std::vector<Outgoing> OutgoingOf(const ClusterIdentity& identity) {
   for (const smtp::IpAddress& address : identity.public_addresses) {
     std::vector<std::string> owners;
     for (const RelayNode& node : identity.nodes) {
-      if (std::ranges::count(node.addresses, address) > 0) owners.push_back(node.name);
+      if (std::ranges::contains(node.addresses, address)) owners.push_back(node.name);
     }
     if (owners.empty()) {
       all.push_back({address, names});
@@ -274,7 +274,7 @@ Finding SpfOfReturns(const DomainFacts& facts, const ReturnDomainFacts& returns,
   if (!addresses.empty()) {
     for (const smtp::IpAddress& own : AddressesOf(OutgoingOf(identity))) {
       const bool is_used = returns.pools.contains("") || is_from_domain;
-      if (is_used && std::ranges::count(addresses, own) == 0) addresses.push_back(own);
+      if (is_used && !std::ranges::contains(addresses, own)) addresses.push_back(own);
     }
     identity.public_addresses = std::move(addresses);
   }
@@ -292,7 +292,7 @@ bool IsClusterHost(const std::string& host, const ClusterIdentity& identity, smt
     std::ranges::copy(LookUpHost(name, dns).addresses, std::back_inserter(ours));
   }
   return std::ranges::any_of(LookUpHost(host, dns).addresses, [&ours](const auto& one) {
-    return std::ranges::count(ours, one) > 0;
+    return std::ranges::contains(ours, one);
   });
 }
 
@@ -622,7 +622,7 @@ std::vector<Finding> CheckNodes(ClusterIdentity identity, smtp::DnsNotes& dns) {
   for (const Outgoing& one : OutgoingOf(identity)) {
     findings.push_back(PtrOf(one, dns));
     for (const std::string& name : one.names) {
-      if (std::ranges::count(by_name[name], one.address) == 0) by_name[name].push_back(one.address);
+      if (!std::ranges::contains(by_name[name], one.address)) by_name[name].push_back(one.address);
     }
   }
   for (const PooledAddress& one : identity.pooled) {

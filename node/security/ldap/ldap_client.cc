@@ -312,7 +312,7 @@ class LdapClient::Impl {
     char** urls = nullptr;
     ldap_parse_reference(ldap_, message, &urls, nullptr, /*freeit=*/0);
     if (urls != nullptr && urls[0] != nullptr && references.size() < kLdapReferencesMax &&
-        std::ranges::count(references, ServerText(urls[0])) == 0)
+        !std::ranges::contains(references, ServerText(urls[0])))
       references.push_back(ServerText(urls[0]));
     ldap_memvfree(reinterpret_cast<void**>(urls));
   }

@@ -54,7 +54,7 @@ void Tokens::Ask(const LoginSettings& login, const Want& want, Done done) {
       step = token.life.OnWanted(parts_.clock.SinceBoot(),
                                  {secrets->versions, want.refused, want.by_person});
       token.stored = secrets->values.refresh_token;
-      if (std::ranges::count(token.predecessors, token.stored) > 0) {
+      if (std::ranges::contains(token.predecessors, token.stored)) {
         secrets->values.refresh_token = token.refresh;
       } else if (step.fetch) {
         token.predecessors.clear();
@@ -163,7 +163,7 @@ void Tokens::Store(const std::string& key, const std::string& name) {
       value = token.proposed = token.refresh;
       // What an operator or another node has done to the secret takes precedence.
       token.is_storing = value != committed && current.ok() &&
-                         std::ranges::count(token.predecessors, current->value) > 0;
+                         std::ranges::contains(token.predecessors, current->value);
       if (!token.is_storing) return;
     }
     const absl::Status stored = parts_.replace(name, current->version, value);

@@ -32,7 +32,7 @@ std::string CertificateFacts::ExpiryText(absl::Time now) const {
 
 CertificateRank RankOf(const CertificateFacts& facts, bool is_file, std::string_view host,
                        absl::Time now) {
-  const bool is_exact = std::ranges::count(facts.names, smtp::NormalName(host)) > 0;
+  const bool is_exact = std::ranges::contains(facts.names, smtp::NormalName(host));
   // A self-signed file is usually a placeholder that an installer made.
   const bool preferred_source = facts.self_signed ? !is_file : is_file;
   return {facts.ValidAt(now), !facts.self_signed, preferred_source, is_exact, facts.not_before};

@@ -215,7 +215,7 @@ absl::StatusOr<std::vector<X509*>> PemContent::Chain() const {
     if (X509_self_signed(next, /*verify_signature=*/0) == 1) break;
     const auto is_issuer = [&](X509* one) {
       return X509_check_issued(one, chain.back()) == X509_V_OK &&
-             std::ranges::count(chain, one) == 0;
+             !std::ranges::contains(chain, one);
     };
     // A cross-signed root also leads to an older root, which more clients trust.
     next = Latest([&](X509* one) { return is_issuer(one) && X509_self_signed(one, 0) != 1; });

@@ -6,23 +6,22 @@ The repository also tells whether the system is Debian 12.
 
 # GoogleTest is left out: it is installed after the first build, which would be repeated.
 _PACKAGES = [
-    "clang-19",
     "libabsl-dev",
-    "libboost1.81-dev",
-    "libboost1.83-dev",
+    "libboost[0-9]*-dev",
     "libc6-dev",
     "libfmt-dev",
     "libgrpc++-dev",
     "libprotobuf-dev",
-    "libstdc++6",
     "linux-libc-dev",
 ]
 
 def _package_versions_impl(ctx):
-    packages = _PACKAGES + ([] if ctx.which("clang-19") else ["clang-[0-9]*", "libboost[0-9]*-dev"])
-    versions = ctx.execute(["dpkg-query", "--show"] + packages).stdout
+    listed = ctx.execute(["dpkg-query", "--show"] + _PACKAGES).stdout.splitlines(True)
 
-    # GCC need not come from a package.
+    # dpkg also lists packages that it only knows by name, without a version.
+    versions = "".join([line for line in listed if not line.endswith("\t\n")])
+
+    # GCC need not come from a package. For clang, the options name the directory of GCC's library.
     compiler = ctx.execute([ctx.os.environ.get("CC", "gcc"), "--version"]).stdout.partition("\n")[0]
     ctx.file("versions.txt", versions + compiler, executable = False)
     release = ctx.execute(["cat", "/etc/debian_version"]).stdout

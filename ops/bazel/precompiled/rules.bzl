@@ -12,6 +12,12 @@ _BRANCH_PROTECTION = select({
     "//conditions:default": [],
 })
 
+# GCC refuses a precompiled header whose target options differ, and -O2 implies these two.
+_AS_WITH_O2 = select({
+    "//ops/bazel/precompiled:gcc_k8": ["-munroll-only-small-loops", "-mvzeroupper"],
+    "//conditions:default": [],
+})
+
 def _variant(name, level):
     return name + ("_optimized" if level else "")
 
@@ -20,7 +26,7 @@ def precompiled_copts(name, optimize):
     return select_by_level(optimize, [
         ["-O%d" % level, "-include", "$(BINDIR)/ops/bazel/precompiled/%s.h" % _variant(name, level)]
         for level in range(3)
-    ]) + _BRANCH_PROTECTION + select({
+    ]) + _BRANCH_PROTECTION + _AS_WITH_O2 + select({
         "//ops/bazel/precompiled:ubsan": ["-fsanitize-ignorelist=ops/bazel/precompiled/ubsan_ignorelist.txt"],
         "//conditions:default": [],
     })
@@ -102,5 +108,5 @@ _precompiled_header = rule(
 def precompiled_header(name, **kwargs):
     """Two variants, each built on demand: optimized and unoptimized code cannot share a precompiled header."""
     for level in (0, 2):
-        copts = ["-O%d" % level] + _BRANCH_PROTECTION
+        copts = ["-O%d" % level] + _BRANCH_PROTECTION + _AS_WITH_O2
         _precompiled_header(name = _variant(name, level), copts = copts, tags = ["manual"], **kwargs)

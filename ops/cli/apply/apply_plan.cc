@@ -541,8 +541,8 @@ class Planner {
     if (!grow.empty()) plan_.membership_commands.push_back("holdfast cluster grow --ssh" + grow);
     for (const admin::ClusterNode& member : state_.cluster.nodes()) {
       if (ByName(want_.members()).Has(MemberHostname(member)) ||
-          std::ranges::count(want_.members(), MemberHostname(member),
-                             &config::MemberEntry::renamed_from) > 0)
+          std::ranges::contains(want_.members(), MemberHostname(member),
+                             &config::MemberEntry::renamed_from))
         continue;
       if (options_.prune) {
         plan_.membership_commands.push_back(

@@ -68,7 +68,7 @@ std::string PeerAddressOf(const admin::ClusterNode& member,
 bool SharesAllHostnames(const config::AcmeEntry& acme, const ClusterState& state) {
   return std::ranges::all_of(state.cluster.nodes(), [&acme](const admin::ClusterNode& member) {
     return member.store_only() ||
-           std::ranges::count(acme.shared_names(), MemberHostname(member)) > 0;
+           std::ranges::contains(acme.shared_names(), MemberHostname(member));
   });
 }
 

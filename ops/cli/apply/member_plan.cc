@@ -118,7 +118,7 @@ class MemberPlanner {
   }
 
   bool IsMember(const std::string& name) const {
-    return std::ranges::count(state_.cluster.nodes(), name, MemberHostname) > 0;
+    return std::ranges::contains(state_.cluster.nodes(), name, MemberHostname);
   }
 
   void CheckUnmatched() {

@@ -70,8 +70,8 @@ void AddAccountAdd(CLI::App* group, Session& session) {
     if (*if_missing &&
         (!session.Call(&AccountsStub::AccountList, {}, &list) ||
          NoteIfExists(session,
-                      std::ranges::count(list.accounts(), absl::AsciiStrToLower(request->name()),
-                                         &admin::Account::name) > 0,
+                      std::ranges::contains(list.accounts(), absl::AsciiStrToLower(request->name()),
+                                         &admin::Account::name),
                       "account " + request->name())))
       return;
     session.Show(&AccountsStub::AccountAdd, *request, [&](const auto& response) {

@@ -75,7 +75,7 @@ std::string ChangeLines(const std::string& title, const admin::ApplyChange& chan
 bool RemovesFromMember(const MemberStep& step) {
   const auto is_removal = [](const std::string& line) { return line.starts_with("- "); };
   const auto is_dropped = [&step](const std::string& address) {
-    return std::ranges::count(step.after.source_addresses(), address) == 0;
+    return !std::ranges::contains(step.after.source_addresses(), address);
   };
   return std::ranges::any_of(step.change.details(), is_removal) ||
          std::ranges::any_of(step.before.source_addresses(), is_dropped);
@@ -372,7 +372,7 @@ class ApplyRun {
     admin::AcmeDisableRequest surplus;
     surplus.set_reason(enable->reason());
     for (const admin::AcmeName& one : response.names()) {
-      if (one.node_id() == 0 && std::ranges::count(enable->names(), one.name()) == 0) {
+      if (one.node_id() == 0 && !std::ranges::contains(enable->names(), one.name())) {
         surplus.add_names(one.name());
       }
     }

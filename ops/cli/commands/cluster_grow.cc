@@ -295,7 +295,7 @@ class Growth {
   // bundle is written or any machine changed.
   bool MayReplace() {
     if (request_.replaces == 0 || IsAnnounced(fresh_.front()) ||
-        std::ranges::count(cluster_.nodes(), admin::SILENT, &admin::ClusterNode::state) == 0)
+        !std::ranges::contains(cluster_.nodes(), admin::SILENT, &admin::ClusterNode::state))
       return true;
     return session_.Check(node::JudgeNodeCommand(cluster_, node::NodeCommand::kReplace,
                                                  request_.replaces, request_.force)

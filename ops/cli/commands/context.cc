@@ -100,7 +100,7 @@ absl::StatusOr<admin::AdminBundle> IssueOperator(const ContextRequest& request) 
 
 absl::Status CreateContextOverSsh(Session& session, const ContextRequest& request) {
   const SshHost& host = request.host;
-  if (!request.force && std::ranges::count(ContextNames(), request.name) > 0) {
+  if (!request.force && std::ranges::contains(ContextNames(), request.name)) {
     return absl::AlreadyExistsError(
         format("the context `{}` already exists; use --force to replace it", request.name));
   }
@@ -206,7 +206,7 @@ void AddContextAdd(CLI::App& context, Session& session) {
     if (!request->over_ssh && request->path.empty())
       throw CLI::ValidationError("--bundle is required without --ssh");
     if (*if_missing && !session.Check(CheckSameCluster(*request))) return;
-    if (*if_missing && NoteIfExists(session, std::ranges::count(ContextNames(), request->name) > 0,
+    if (*if_missing && NoteIfExists(session, std::ranges::contains(ContextNames(), request->name),
                                     "context " + request->name))
       return;
     std::string bytes;

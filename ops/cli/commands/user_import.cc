@@ -81,7 +81,8 @@ std::optional<std::vector<lists::PasswordEntry>> UserImport::Read() {
   lists::ListProblems problems;
   std::vector<lists::PasswordEntry> entries = lists::ReadPasswordFile(*bytes, options_, &problems);
   if (entries.empty()) {
-    session_.Fail(format("{}: {}", ListLocation(path_, 0),
+    session_.Fail(format("{}: {}",
+                         ListLocation(path_, problems.empty() ? 0 : problems.first()[0].line),
                          problems.empty() ? "the file has no accounts" : problems.first()[0].text));
     return std::nullopt;
   }

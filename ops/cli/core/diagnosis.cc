@@ -41,7 +41,7 @@ void PrintDiagnosis(const admin::DiagnoseResponse& response, const MemberNames& 
     for (const admin::DomainRecord& record : one.publish()) {
       std::string line =
           ZoneLine(record) + (record.replaces() ? "  ; replaces the existing record" : "");
-      if (std::ranges::count(records, line) == 0) records.push_back(std::move(line));
+      if (!std::ranges::contains(records, line)) records.push_back(std::move(line));
     }
   }
   if (!records.empty()) out << "\nDNS records to publish:\n";

@@ -65,7 +65,7 @@ bool FindNodeId(Session& session, const std::string& text, uint64_t* id) {
   for (const admin::ClusterNode& one : cluster.nodes()) {
     all.push_back(format("{}={}", one.node_id(), MemberHostname(one)));
     if (NamesHost(text, MemberHostname(one)) &&
-        std::ranges::count(found, one.replaces_node_id()) == 0)
+        !std::ranges::contains(found, one.replaces_node_id()))
       found.push_back(one.node_id());
   }
   if (found.size() != 1) {

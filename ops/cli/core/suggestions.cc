@@ -110,7 +110,7 @@ std::string CommandPath(const CLI::App& command) {
 std::optional<std::string> SynonymAmong(const std::string& word,
                                         const std::vector<std::string>& names) {
   for (const auto& [guesses, name] : kGuessedWords) {
-    if (IsAmong(word, guesses) && std::ranges::count(names, name) > 0) return std::string(name);
+    if (IsAmong(word, guesses) && std::ranges::contains(names, name)) return std::string(name);
   }
   return std::nullopt;
 }
@@ -138,7 +138,7 @@ std::string UnknownOptionText(const CLI::App& command, const std::string& word) 
   }
   const std::string given = word.substr(0, word.find('='));  // The value may be a secret.
   const std::string name = given.substr(given.starts_with("--") ? 2 : 1);
-  if (given.starts_with("--") && std::ranges::count(names, name) > 0) {
+  if (given.starts_with("--") && std::ranges::contains(names, name)) {
     return format("`{}` must follow `{}`", given, CommandPath(command));
   }
   if (name == "yes") return format("{} needs no `--yes`", CommandPath(command));
@@ -157,7 +157,7 @@ std::string UnknownCommandText(const CLI::App& command, const std::string& word)
   if (word.empty()) return format("{} requires a command: {}", path, fmt::join(names, ", "));
   const std::string typed = format("{} {}", path, word);
   // As in `holdfast restart node`.
-  if (std::ranges::count(names, word) > 0) return format("did you mean `{}`?", typed);
+  if (std::ranges::contains(names, word)) return format("did you mean `{}`?", typed);
   const std::string problem = format("{} has no command `{}`", path, Shown(word, 40));
   for (const auto& [guesses, advice] : kGuessedCommands) {
     if (IsAmong(typed.substr(typed.find(' ') + 1), guesses))

@@ -285,7 +285,7 @@ class PolicyServerWriter {
             format("is now asked whatever {} says: exempt other mail in that server, or with "
                    "skip_policy_servers",
                    service.table));
-      } else if (std::ranges::count(others, one.name) == 0) {
+      } else if (!std::ranges::contains(others, one.name)) {
         others.push_back(one.name);
       }
     }

@@ -126,7 +126,7 @@ std::string PostfixRoutes::CertificateField(const PostfixSettings& settings, con
                                         hop.host));
     }
     for (const std::string& key : SplitPostfixList(settings.Value(second))) {
-      if (std::ranges::count(files, key) == 0) files.push_back(key);
+      if (!std::ranges::contains(files, key)) files.push_back(key);
     }
     std::string words;
     for (const std::string& file : files) words += " " + ShellWord(file);

@@ -192,7 +192,7 @@ void CheckAfterJoining(Steps& steps) {
                                       one.node_id(), one.address()));
     }
     if (node::HasCaughtUp(cluster, own->node_id()) &&
-        std::ranges::count(all, own->replaces_node_id(), &admin::ClusterNode::node_id) == 0)
+        !std::ranges::contains(all, own->replaces_node_id(), &admin::ClusterNode::node_id))
       break;
   }
   PrintDoctorProblems(steps.session());

@@ -40,7 +40,7 @@ absl::StatusOr<uint64_t> AnnouncedId(const NewNode& fresh, uint64_t replaces,
                                      const admin::MemberListResponse& members) {
   // The cluster forgets whom a node replaced once that one has left.
   const bool has_left =
-      std::ranges::count(cluster.nodes(), replaces, &admin::ClusterNode::node_id) == 0;
+      !std::ranges::contains(cluster.nodes(), replaces, &admin::ClusterNode::node_id);
   for (const admin::ClusterNode& node : cluster.nodes()) {
     const std::string address = PeerAddressOf(node, cluster, members);
     const bool is_successor = replaces != 0 && node.replaces_node_id() == replaces;
@@ -86,7 +86,7 @@ absl::StatusOr<std::vector<NewNode>> ReadNewNodes(const NewNodeArguments& argume
   for (const std::string& text : arguments.nodes) {
     HOLDFAST_ASSIGN_OR_RETURN(NewNode fresh,
                               CompleteNewNode(text, arguments.replaces, cluster, members));
-    if (fresh.node_id == 0 && std::ranges::count(all, fresh.address(), &NewNode::address) > 0) {
+    if (fresh.node_id == 0 && std::ranges::contains(all, fresh.address(), &NewNode::address)) {
       return absl::InvalidArgumentError(format("{} was given twice", fresh.address()));
     }
     fresh.store_only |= arguments.replacement_store_only;

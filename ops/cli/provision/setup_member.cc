@@ -72,7 +72,7 @@ bool SetupMember::ChooseBackupDomains(SetupAnswers& given) {
   // Domains with different primaries may belong to different customers.
   if (primaries.size() != 1) {
     std::erase_if(hosted,
-                  [&](const auto& one) { return std::ranges::count(first.domains, one) == 0; });
+                  [&](const auto& one) { return !std::ranges::contains(first.domains, one); });
   }
   given.domains = hosted;
   if (!hosted.empty()) return true;

@@ -23,7 +23,7 @@ bool SetupRestore::Prepare() {
       key_file_.empty() ? std::vector<std::string>() : SecretsKeyNames(key_file_);
   if (!session_.Check(keys.status())) return false;
   for (const std::string& needed : backup_.secrets_keys()) {
-    if (std::ranges::count(*keys, needed) > 0) continue;
+    if (std::ranges::contains(*keys, needed)) continue;
     session_.Fail(format("this backup needs the secrets key {}{}; nothing was changed", needed,
                          key_file_.empty() ? ": give the old secrets.key with --secrets-key"
                                            : format(", which {} lacks", key_file_)));
@@ -35,7 +35,7 @@ bool SetupRestore::Prepare() {
 bool SetupRestore::CheckOwnNode(const std::string& key_path) {
   const std::vector<std::string> keys =
       SecretsKeyNames(key_path).value_or(std::vector<std::string>());
-  const auto is_there = [&](const std::string& key) { return std::ranges::count(keys, key) > 0; };
+  const auto is_there = [&](const std::string& key) { return std::ranges::contains(keys, key); };
   if (std::ranges::all_of(backup_.secrets_keys(), is_there)) return true;
   session_.Fail(format(
       "this machine already has a node; nothing was changed. To restore into its cluster, run "

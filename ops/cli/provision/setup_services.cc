@@ -146,7 +146,7 @@ bool SetupServices::Enable(const std::string& config, const std::string& text, b
 }
 
 bool SetupServices::IsStored(const std::string& sha256) const {
-  return std::ranges::count(stored_.certificates(), sha256, &admin::TlsCertificate::sha256) > 0;
+  return std::ranges::contains(stored_.certificates(), sha256, &admin::TlsCertificate::sha256);
 }
 
 std::vector<std::string> SetupServices::GivenCertificates() const {
@@ -161,7 +161,7 @@ std::vector<std::string> SetupServices::GivenCertificates() const {
 bool SetupServices::HasAcme(const admin::Backup& stored) const {
   return HasStoredRecord<record::AcmeAccount>(stored, "acme", "account", [this](const auto& acme) {
     const auto is_shared = [&acme](const std::string& name) {
-      return std::ranges::count(acme.shared_names(), name) > 0;
+      return std::ranges::contains(acme.shared_names(), name);
     };
     return acme.enabled() && std::ranges::all_of(options_.shared_names, is_shared) &&
            (options_.acme_directory.empty() || options_.acme_directory == acme.directory()) &&

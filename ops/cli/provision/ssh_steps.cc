@@ -28,7 +28,7 @@ std::string PendingMembership(const admin::ClusterStatusResponse& cluster,
                               const std::vector<NewNode>& nodes, uint64_t replaced) {
   for (const admin::ClusterNode& member : cluster.nodes()) {
     if (member.state() == admin::SILENT &&
-        std::ranges::count(nodes, member.node_id(), &NewNode::node_id) > 0) {
+        std::ranges::contains(nodes, member.node_id(), &NewNode::node_id)) {
       return format("node {} does not answer at {}; check its log and the firewall",
                     member.node_id(), member.address());
     }
@@ -38,7 +38,7 @@ std::string PendingMembership(const admin::ClusterStatusResponse& cluster,
       return format("node {} is not yet a voter of all groups", one.node_id);
   }
   const bool has_left =
-      std::ranges::count(cluster.nodes(), replaced, &admin::ClusterNode::node_id) == 0;
+      !std::ranges::contains(cluster.nodes(), replaced, &admin::ClusterNode::node_id);
   return has_left ? "" : format("node {} is still a member", replaced);
 }
 

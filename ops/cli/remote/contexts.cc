@@ -94,7 +94,7 @@ std::vector<std::string> AdminAddresses(const admin::AdminBundle& bundle) {
   std::vector<std::string> all;
   for (const auto* const list : {&bundle.addresses(), &bundle.discovered()}) {
     for (const std::string& address : *list) {
-      if (std::ranges::count(all, address) == 0) all.push_back(address);
+      if (!std::ranges::contains(all, address)) all.push_back(address);
     }
   }
   return all;

@@ -72,7 +72,7 @@ class RollingRestart {
         lease_([this](const admin::RestartLockRequest& request) { return SendLock(request); }) {
     for (const admin::ClusterNode& node : cluster_.nodes()) {
       const std::string address = AdminAddressOf(node, first);
-      if (std::ranges::count(candidates_, address) == 0) candidates_.push_back(address);
+      if (!std::ranges::contains(candidates_, address)) candidates_.push_back(address);
     }
     // It is known to answer, whereas a context may begin with a node that is gone.
     std::iter_swap(candidates_.begin(), std::ranges::find(candidates_, first.address));
@@ -82,7 +82,7 @@ class RollingRestart {
     HOLDFAST_RETURN_IF_ERROR(Prepare());
     const std::vector<uint64_t> pending = Pending();
     for (const auto& [id, address] : addresses_) {
-      if (std::ranges::count(pending, id) > 0) continue;
+      if (std::ranges::contains(pending, id)) continue;
       say_(format("node {}: skipped, because it is done; --all includes it", id));
     }
     // An interrupted run may not have watched its last node for long enough.

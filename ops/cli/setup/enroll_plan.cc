@@ -100,7 +100,7 @@ absl::StatusOr<Slots> ReadSlots(const std::string& slot, const std::vector<std::
     if (host.empty() || host.find_first_of(":= /") != std::string::npos) {
       return absl::InvalidArgumentError(format("--peers: `{}` is not a host name", peer));
     }
-    if (std::ranges::count(slots.hosts, host) > 0) {
+    if (std::ranges::contains(slots.hosts, host)) {
       return absl::InvalidArgumentError(format("--peers names {} twice", host));
     }
     if (host == SlotName(slot) || host.substr(0, host.find('.')) == SlotName(slot)) {

@@ -221,7 +221,7 @@ absl::Status SetServiceAddresses(const NewNode& fresh, config::NodeConfig& node)
     if (name == "acme") node.mutable_acme_addresses()->Assign(&address, &address + 1);
     if (name != "listen") continue;
     MoveSmtpListener(address, node);
-    if (std::ranges::count(node.listeners(0).roles(), config::TRUSTED) > 0) {
+    if (std::ranges::contains(node.listeners(0).roles(), config::TRUSTED)) {
       return InvalidPlan("listen= would move a TRUSTED listener, which could make an open relay");
     }
   }

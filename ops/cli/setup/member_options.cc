@@ -111,8 +111,8 @@ absl::Status ReplacePostmaster(const std::string& present, std::string wanted, s
 }
 
 bool IsMovableListener(const config::Listener& one) {
-  return one.roles().empty() || (std::ranges::count(one.roles(), config::MX) > 0 &&
-                                 std::ranges::count(one.roles(), config::TRUSTED) == 0);
+  return one.roles().empty() || (std::ranges::contains(one.roles(), config::MX) &&
+                                 !std::ranges::contains(one.roles(), config::TRUSTED));
 }
 
 }  // namespace

@@ -100,7 +100,7 @@ absl::StatusOr<size_t> AddSecretsKeys(const std::string& source, const std::stri
   }
   const size_t before = keys.size();
   for (const Key& key : wanted) {
-    if (std::ranges::count(keys, key) == 0) text += KeyLine(keys.emplace_back(key));
+    if (!std::ranges::contains(keys, key)) text += KeyLine(keys.emplace_back(key));
   }
   if (keys.size() == before) return 0;
   const NewFileOptions options{

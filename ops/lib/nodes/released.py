@@ -97,7 +97,7 @@ def _build(release: str, folder: pathlib.Path) -> None:
     subprocess.run([ROOT / "ops/dev", "setup", "build"], check=True)
     jobs = int(subprocess.check_output([ROOT / "ops/container/compile-jobs"]))
     # A release's web console needs the npm packages of its own lock file, which this tree's setup does not install.
-    options = ["--config=opt", f"--jobs={jobs}", "--define=console=unavailable"]
+    options = ["--config=opt", "--config=gcc", f"--jobs={jobs}", "--define=console=unavailable"]
     (source / "build").mkdir()
     shutil.copy(ROOT / "build/version.bazelrc", source / "build")  # It names the compiler.
     try:

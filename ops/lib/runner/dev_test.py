@@ -74,16 +74,18 @@ def apt_decides_among_alternatives():
     for system, lacking, wanted in ((DEBIAN, "*1.83*", "1.81"), (UBUNTU, "*1.81*", "1.83"), (DEBIAN, "none", "1.83")):
         code, said = dev(system, "setup", "build", apt_cache=offers_all_but(lacking))
         expect(code == 0 and re.findall(r"libboost\D*([\d.]+)", said) == [wanted] * 3, said)
-    code, said = dev(UBUNTU, "demo", apt_cache=offers_all_but("clang-19|lld-19|clang|lld"))
-    expect(code == 2 and "clang-19, which" in said and "lld-19, which" in said and "apt-get install" not in said, said)
+    code, said = dev(UBUNTU, "demo", apt_cache=offers_all_but("lld|patchelf"))
+    expect(code == 2 and "lld, which" in said and "patchelf, which" in said and "apt-get install" not in said, said)
 
 
 def default_versions_are_the_last_resort():
-    newer, installed = offers_all_but("*-19|*1.8*"), "echo clang install ok installed"
+    newer, installed = offers_all_but("*1.8*"), "echo libboost-dev install ok installed"
     code, said = dev(DEBIAN, "setup", "build", apt_cache=newer)
-    expect(code == 0 and " clang " in said and " libboost-dev " in said and "-19" not in said, said)
-    expect(" clang" not in dev(DEBIAN, "setup", "build", apt_cache=newer, dpkg_query=installed)[1], "it is installed")
-    expect(" clang-19 " in dev(DEBIAN, "setup", "build", dpkg_query=installed)[1], "Debian 12's default is too old")
+    expect(code == 0 and " libboost-dev " in said and "1.8" not in said, said)
+    said = dev(DEBIAN, "setup", "build", apt_cache=newer, dpkg_query=installed)[1]
+    expect(" libboost-dev" not in said, "it is installed")
+    said = dev(DEBIAN, "setup", "build", dpkg_query=installed)[1]
+    expect(" libboost1.83-dev " in said, "Debian 12's default is too old")
 
 
 def only_bazel_7_gets_its_options():
@@ -93,15 +95,17 @@ def only_bazel_7_gets_its_options():
             expect_equal("bazel7.bazelrc" in dev(DEBIAN, command, bazel=bazel)[1], wanted, f"{command} with {version}")
 
 
-def gcc_16_is_the_compiler_and_clang_the_fallback():
+def gcc_16_is_required():
     bazel = "[ $1 = --version ] || cat build/version.bazelrc"
     for gcc, gcc_16, wanted in (("echo 16", "exit 1", "gcc"), ("echo 17", "echo 16", "gcc"),
-                                ("echo 12", "echo 16", "gcc-16"), ("echo 15", "exit 1", None),
-                                ("exit 1", "exit 1", None)):
+                                ("echo 12", "echo 16", "gcc-16")):
         code, said = dev(DEBIAN, "build", bazel=bazel, gcc=gcc, gcc_16=gcc_16)
-        expect_equal((code, re.findall(r"--config=gcc --repo_env=CC=/\S+/(\S+)", said)), (0, [wanted] * bool(wanted)),
-                     said)
-        expect_equal(("--config=clang" in said, "no GCC 16" in said), (not wanted, not wanted), said)
+        expect_equal((code, re.findall(r"--repo_env=CC=/\S+/(\S+)", said)), (0, [wanted]), said)
+    for gcc in ("echo 15", "exit 1"):
+        for command in ("build", "demo", "test", "unit", "package"):
+            code, said = dev(DEBIAN, command, gcc=gcc, gcc_16="exit 1")
+            expect(code == 2 and "GCC 16 or later is needed" in said and "ops/install-gcc" in said, said)
+            expect("bazel build" not in said and "bazel test" not in said, said)
 
 
 def postfix_is_only_unpacked():
@@ -136,7 +140,7 @@ def locks_are_waited_for():
 
 def an_interrupted_installation_is_completed():
     code, said = dev(DEBIAN, "build", apt_get=fails_once("install", "dpkg was interrupted"))
-    expect(code == 0 and re.search("--configure -a.*--fix-broken.*clang-19.*bazel build", said, re.S), said)
+    expect(code == 0 and re.search("--configure -a.*--fix-broken.*patchelf.*bazel build", said, re.S), said)
 
 
 def a_terminal_shows_progress():
@@ -181,27 +185,22 @@ def little_memory_means_one_job():
     expect(said.endswith("build --jobs=1\n"), said)
 
 
-def without_the_registry_only_a_build_goes_on():
-    code, said = dev(DEBIAN, "build")
-    expect(code == 0 and "bazel build" in said and "unavailable" not in said, said)
+def the_npm_registry_is_required():
     for npm in ("exit 1", "exit 0"):
-        code, said = dev(DEBIAN, "build", npm=npm)
-        expect(code == 0 and "without the web console" in said and "--define console=unavailable" in said, said)
-    for command in ("test", "package"):
-        code, said = dev(DEBIAN, command, npm="exit 1")
-        expect(code == 1 and "npm registry" in said and "bazel build" not in said, said)
+        for command in ("build", "demo", "test", "package"):
+            code, said = dev(DEBIAN, command, npm=npm)
+            expect(code == 1 and "npm registry" in said and "bazel build" not in said, said)
 
 
-def without_node_26_only_a_build_goes_on():
+def node_26_is_required():
     for node, found in ((node_of("v25.9.0"), "v25.9.0"), (node_of("v8.17.0"), "v8.17.0"), ("exit 127", "none")):
         refusal = f"Node.js 26 or later is needed, with npm; found: {found}."
-        for command in ("build", "demo"):
-            code, said = dev(DEBIAN, command, node=node)
-            expect(code == 0 and refusal in said and "--define console=unavailable" in said, said)
-        for command in ("setup", "test", "package", "console lint"):
+        for command in ("build", "demo", "setup", "test", "package", "console lint"):
             code, said = dev(DEBIAN, *command.split(), node=node)
-            expect(code == 1 and refusal in said and "bazel build" not in said, said)
+            expect(code != 0 and refusal in said and "nodejs.org" in said and "bazel build" not in said, said)
             expect(not re.search("apt-get install.* (nodejs|npm)", said), said)
+    said = dev(DEBIAN, "demo", node="exit 127", gcc="echo 12", gcc_16="exit 1")[1]
+    expect("Node.js 26" in said and "GCC 16 or later is needed" in said, f"both are named at once: {said}")
     expect_equal(dev(DEBIAN, "setup", "build", node=node_of("v27.0.0"))[0], 0, "exit code with a later version")
 
 
@@ -225,12 +224,12 @@ def what_ships_is_optimized():
 def main():
     counter = cases.from_arguments(__doc__)
     for case in (other_systems_are_told_what_is_missing, apt_decides_among_alternatives, postfix_is_only_unpacked,
-                 without_node_26_only_a_build_goes_on, an_old_link_to_node_is_replaced,
+                 node_26_is_required, an_old_link_to_node_is_replaced,
                  locks_are_waited_for, an_interrupted_installation_is_completed, a_terminal_shows_progress,
                  a_prebuilt_demo_needs_no_setup, help_installs_and_builds_nothing, little_memory_means_one_job,
-                 without_the_registry_only_a_build_goes_on, what_ships_is_optimized, the_full_help_has_every_command,
+                 the_npm_registry_is_required, what_ships_is_optimized, the_full_help_has_every_command,
                  the_list_of_tests_is_shown_on_a_terminal, default_versions_are_the_last_resort,
-                 only_bazel_7_gets_its_options, gcc_16_is_the_compiler_and_clang_the_fallback):
+                 only_bazel_7_gets_its_options, gcc_16_is_required):
         counter.run(case.__name__.replace("_", " "), case)
     providers = subprocess.getoutput("LC_ALL=C apt-cache showpkg mail-transport-agent").partition("Reverse Provides")[2]
     servers = set(re.findall(r"^\w\S+", providers, re.M))

@@ -82,6 +82,7 @@ EXTENDED = (
 ALL = (
     *QUICK,
     *_PROCESS_TESTS,
+    Step("other unit tests", "opt", 3, lambda one: one.compiled and not (one.optimised_only or one.quick)),
     Step("unit tests and holdfastd, ASan and UBSan", "asan", 3, lambda one: not one.optimised_only),
     Step("threaded code, TSan", "tsan", 2, lambda one: one.has("tsan")),
 )

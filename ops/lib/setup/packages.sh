@@ -118,7 +118,7 @@ check_packages() {
     case $kind in
       program) command -v $(tr '|' ' ' <<<"${name/#bazel/$BAZEL}") ;;
       library) pkg-config --maximum-traverse-depth=2 --libs "$name" ;;
-      header) c++ -std=c++23 -E -xc++ - <<<"#include <$name>" ;;
+      header) "$(find_gcc || echo c++)" -std=c++23 -E -xc++ - <<<"#include <$name>" ;;
       module) /usr/bin/python3 -c "import $name" ;;
     esac &>/dev/null || lacking+=("the $kind $name (Debian's ${entry##*|})")
   done < <(package_lines "$1" | sed -n 's/ .*\[\(.*\)\]$/ \1/p')

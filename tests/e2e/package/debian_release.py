@@ -50,6 +50,8 @@ class Trial:
                                  ["checkout", "--force", "--detach", "FETCH_HEAD"]):
             subprocess.run(["git", verb, "--quiet", *arguments], cwd=clone, check=True)
         nodejs.copy_to(self.builder.root)
+        if self.builder.suite != "testing" and not (self.builder.root / "usr/local/bin/gcc-16").exists():
+            subprocess.run([harness.ROOT / "ops/install-gcc", self.builder.root], check=True)
         # The chroot lacks this machine's settings for the npm registry.
         cache = self.builder.root / "root/.cache"
         cache.mkdir(exist_ok=True)
