@@ -11,10 +11,9 @@
 namespace holdfast {
 namespace {
 
-using enum SavedFormat;
-
-constexpr SavedFormat kCheckedFormats[] = {kPlain, kCommentLines, kCommentTails,
-                                           kPem,   kAddressList,  kAddressTable};
+constexpr SavedFormat kCheckedFormats[] = {SavedFormat::kPlain,        SavedFormat::kCommentLines,
+                                           SavedFormat::kCommentTails, SavedFormat::kPem,
+                                           SavedFormat::kAddressList,  SavedFormat::kAddressTable};
 
 template <typename Unit>
 std::string InUnits(std::basic_string_view<Unit> text, bool little) {
@@ -43,12 +42,13 @@ TEST(SavedTextTest, AMarkDecidesInEveryFormat) {
 }
 
 TEST(SavedTextTest, ACommentNeverChangesAValue) {
-  for (const SavedFormat format : {kCommentLines, kCommentTails, kAddressList}) {
+  for (const SavedFormat format :
+       {SavedFormat::kCommentLines, SavedFormat::kCommentTails, SavedFormat::kAddressList}) {
     EXPECT_EQ(Decoded(" # f\xFCr\rgrün\r\n#\x81", format), " # für\rgrün\r\n#\uFFFD");
     EXPECT_FALSE(DecodeSavedText("# f\xFCr\nplain", format).is_windows_1252);
   }
-  EXPECT_EQ(Decoded("grün # f\xFCr", kCommentTails), "grün # für");
-  EXPECT_EQ(Decoded("f\xFCr\n-----BEGIN X-----\nAA\n-----END X-----\n\xE4", kPem),
+  EXPECT_EQ(Decoded("grün # f\xFCr", SavedFormat::kCommentTails), "grün # für");
+  EXPECT_EQ(Decoded("f\xFCr\n-----BEGIN X-----\nAA\n-----END X-----\n\xE4", SavedFormat::kPem),
             "für\n-----BEGIN X-----\nAA\n-----END X-----\nä");
 }
 
@@ -58,20 +58,20 @@ TEST(SavedTextTest, AnInvalidValueIsRefusedWithItsLine) {
     EXPECT_EQ(saved.line, line) << bytes;
     EXPECT_TRUE(saved.text.empty() && !saved.problem.empty()) << bytes;
   };
-  expect_line("a\r\n\r\nb #gr\xFCn", kCommentLines, 3);
-  expect_line("a\r# gr\xFCn", kPlain, 2);
-  expect_line("x\n-----BEGIN X-----\n\xFC\n-----END X-----\n", kPem, 3);
-  expect_line("grün\nb\xFC", kAddressList, 2);
-  expect_line("\uFEFFa\nb\xFC", kAddressTable, 2);
-  expect_line("\xFC\n\x81", kAddressTable, 2);
-  expect_line(InUnits<char16_t>(u"\uFEFFa\nb\xD800 ", true), kPlain, 2);
-  expect_line(InUnits<char16_t>(u"\uFEFFa\n", true) + "b", kPlain, 2);
-  EXPECT_EQ(Decoded("a\ngr\xFCn", kPlain),
+  expect_line("a\r\n\r\nb #gr\xFCn", SavedFormat::kCommentLines, 3);
+  expect_line("a\r# gr\xFCn", SavedFormat::kPlain, 2);
+  expect_line("x\n-----BEGIN X-----\n\xFC\n-----END X-----\n", SavedFormat::kPem, 3);
+  expect_line("grün\nb\xFC", SavedFormat::kAddressList, 2);
+  expect_line("\uFEFFa\nb\xFC", SavedFormat::kAddressTable, 2);
+  expect_line("\xFC\n\x81", SavedFormat::kAddressTable, 2);
+  expect_line(InUnits<char16_t>(u"\uFEFFa\nb\xD800 ", true), SavedFormat::kPlain, 2);
+  expect_line(InUnits<char16_t>(u"\uFEFFa\n", true) + "b", SavedFormat::kPlain, 2);
+  EXPECT_EQ(Decoded("a\ngr\xFCn", SavedFormat::kPlain),
             "f:2: this line is not valid UTF-8; correct it, and save the file as UTF-8");
 }
 
 TEST(SavedTextTest, OnlyAddressListsMayBeWindows1252) {
-  for (const SavedFormat format : {kAddressList, kAddressTable}) {
+  for (const SavedFormat format : {SavedFormat::kAddressList, SavedFormat::kAddressTable}) {
     const SavedText saved = DecodeSavedText("j\xF6rg \x80\n", format);
     EXPECT_EQ(saved.text, "jörg €\n");
     EXPECT_TRUE(saved.is_windows_1252);
@@ -85,7 +85,7 @@ TEST(SavedTextTest, TextsLongerThanTheConvertersBufferAreWhole) {
     wide += u"a€\U0001F511";
     wanted += "a€\U0001F511";
   }
-  EXPECT_EQ(Decoded(InUnits<char16_t>(wide, true), kPlain), wanted);
+  EXPECT_EQ(Decoded(InUnits<char16_t>(wide, true), SavedFormat::kPlain), wanted);
 }
 
 TEST(SavedTextTest, DrawnBytesGiveUtf8OrAProblem) {

@@ -1,7 +1,7 @@
 """The `optimize` attribute of our C++ and Protobuf macros.
 
 | `optimize` | For                                                       | Default      | --config=release |
-| 2          | code that each message or row of a list passes through    | -O2          | -O2              |
+| 2          | code that each message or row of a list passes through    | -O1          | -O2              |
 | 1          | code that each message touches briefly; simulations       | -O1          | -O1              |
 | 0          | startup, ticks, commands, optional features; tests        | -O0          | -O1              |
 
@@ -15,7 +15,7 @@ def select_by_level(optimize, values):
     return select({
         "//ops/bazel:fuzz": values[min(optimize, 1) if parses_mail else 0],
         "//ops/bazel:release": values[max(optimize, 1)],
-        "//ops/bazel:optimised": values[optimize],
+        "//ops/bazel:optimised": values[min(optimize, 1)],
         "//conditions:default": values[0],
     })
 

@@ -204,7 +204,6 @@ std::string ClassesOf(const smtp::RecipientOutcome& one, bool configured) {
       {"AboutSender", IsAboutSender(meaning.cause)},
       {"AboutAddress", IsAboutAddress(one)},
       {"WiderFault", SuggestsWiderFault(one, configured)},
-      {"RefusesRelayOrSender", RefusesRelayOrSender(one)},
       {"Conclusive", IsConclusive(one)},
       {"ConfigurationFault", configured && IsConfigurationFault(meaning, /*passed_spf=*/true)},
       {format("Source={}", kSourceVerdicts[source]), source != 0},

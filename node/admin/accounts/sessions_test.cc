@@ -19,7 +19,6 @@ constexpr const char* kProxySecret = "the proxy's own secret";
 class ConsoleSessionsTest : public ::testing::Test {
  protected:
   ConsoleSessionsTest() {
-    level_.Agree(kBuildLevels.max);
     anna_.name = "anna";
     anna_.open.set_role(admin::HELPDESK);
     anna_.EndSessions();

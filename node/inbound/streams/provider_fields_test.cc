@@ -132,7 +132,7 @@ TEST(ProviderFieldsTest, OnlyLabelsMayGoElsewhere) {
 }
 
 // The error, or the providers. The fallback is in use.
-std::string BindingOf(std::string_view header, const std::string& user, bool may_bind = true,
+std::string BindingOf(std::string_view header, const std::string& user,
                       const std::string& mailbox = "noreply") {
   const PolicySettings settings = ReadPolicy(R"(
       routes { destination: "*" next_hop: "[smtp.sendgrid.net]" fallback { next_hop: "[b.test]" } }
@@ -149,7 +149,7 @@ std::string BindingOf(std::string_view header, const std::string& user, bool may
   smtp::EnvelopeRecipient& to = envelope.recipients.emplace_back();
   to.local_part = mailbox;
   to.domain = to.destination = "corp.example";
-  const auto fields = TakeProviderFields(format("{}\r\n\r\n", header), envelope, policy, may_bind);
+  const auto fields = TakeProviderFields(format("{}\r\n\r\n", header), envelope, policy);
   if (!fields.ok()) return absl::StatusCodeToString(fields.status().code());
   return format("{}", fmt::join(fields->providers, " "));
 }
@@ -158,9 +158,7 @@ constexpr std::string_view kListField = R"(X-SMTPAPI: {"to": ["a@p.example"]})";
 
 TEST(ProviderFieldsTest, TheFirstNextHopDecides) {
   EXPECT_EQ(BindingOf(kListField, "shop"), "SendGrid");
-  EXPECT_EQ(BindingOf(kListField, "shop", /*may_bind=*/false), "UNAVAILABLE");
-  EXPECT_EQ(BindingOf(R"(X-SMTPAPI: {"category": "a"})", "shop", /*may_bind=*/false), "");
-  EXPECT_EQ(BindingOf(kListField, "shop", /*may_bind=*/true, "desk"), "INVALID_ARGUMENT");
+  EXPECT_EQ(BindingOf(kListField, "shop", "desk"), "INVALID_ARGUMENT");
 }
 
 TEST(ProviderFieldsTest, NoFieldEvadesARuleOnRecipients) {

@@ -45,6 +45,17 @@ tr ' ' '\\n' < {unused}.d | sed 's,^[.]/,,' | sort -u | comm -13 - <(sort {offer
 rm {unused}.d
 """
 
+# <ostream> includes <format>, whose formatters GCC would instantiate again in every unit. libstdc++ prevents that in the same
+# way, but only for C++20. base/std_format.cc has the instances for C++23.
+_PRELUDE = """#include <format>
+#if _GLIBCXX_RELEASE == 16 && !defined(__clang__)
+namespace std::__format {
+extern template _Sink_iter<char> __do_vformat_to<char, 1>(_Sink_iter<char>, string_view, format_context&);
+extern template _Sink_iter<wchar_t> __do_vformat_to<wchar_t, 1>(_Sink_iter<wchar_t>, wstring_view, wformat_context&);
+}
+#endif
+"""
+
 def _compiler_command(ctx):
     toolchain = find_cpp_toolchain(ctx)
     features = cc_common.configure_features(ctx = ctx, cc_toolchain = toolchain)
@@ -69,7 +80,7 @@ def _precompiled_header_impl(ctx):
     ]
     of_deps = depset(transitive = [dep[CcInfo].compilation_context.headers for dep in ctx.attr.deps])
     ours = [file for file in of_deps.to_list() if file.owner.package != ctx.label.package]
-    ctx.actions.write(header, "".join(['#include "%s"\n' % name for name in ctx.attr.headers]))
+    ctx.actions.write(header, _PRELUDE + "".join(['#include "%s"\n' % name for name in ctx.attr.headers]))
     ctx.actions.write(offered, "".join([file.path + "\n" for file in ours]))
     command = _compiler_command(ctx)
     script = _COMMAND.format(
