@@ -28,8 +28,9 @@ std::optional<std::string> CharsetToUtf8(const std::string& charset, std::string
     char* to = buffer.data();
     size_t room = buffer.size();
     flushed = unread == 0;
-    const bool failed = iconv(converter, flushed ? nullptr : &from, &unread, &to, &room) == SIZE_MAX &&
-                        errno != E2BIG;
+    const bool failed =
+        iconv(converter, flushed ? nullptr : &from, &unread, &to, &room) == SIZE_MAX &&
+        errno != E2BIG;
     text.append(buffer.data(), to);
     if (!failed) continue;
     if (unit_bytes == 0) return std::nullopt;

@@ -35,8 +35,8 @@ std::string_view WriteBlocking(int descriptor, std::string_view bytes) {
 
 LogWriter::LogWriter(int descriptor, const Options& options)
     : descriptor_(descriptor), buffer_bytes_(options.buffer_bytes) {
-  struct stat file {};
-  struct stat needed {};
+  struct stat file{};
+  struct stat needed{};
   (void)fstat(descriptor, &file);
   is_socket_ = S_ISSOCK(file.st_mode);
   if (S_ISFIFO(file.st_mode)) {

@@ -115,8 +115,8 @@ SavedText Checked(SavedText saved, const Encoding& encoding, SavedFormat format)
             .is_binary = true};
   }
   if (const size_t line = FirstLineWith(saved.text, format, IsNotUtf8)) {
-    return {.problem = fmt::format("this line is not valid {}; correct it, and save the file as UTF-8",
-                                   encoding.name),
+    return {.problem = fmt::format(
+                "this line is not valid {}; correct it, and save the file as UTF-8", encoding.name),
             .line = line};
   }
   std::string text;
@@ -132,8 +132,8 @@ SavedText Checked(SavedText saved, const Encoding& encoding, SavedFormat format)
 
 SavedText DecodeSavedText(std::string_view bytes, SavedFormat format) {
   using enum SavedFormat;
-  const auto marked =
-      std::ranges::find_if(kMarked, [bytes](const Encoding& one) { return bytes.starts_with(one.mark); });
+  const auto marked = std::ranges::find_if(
+      kMarked, [bytes](const Encoding& one) { return bytes.starts_with(one.mark); });
   Encoding encoding = kUtf8;
   if (marked != kMarked.end()) {
     encoding = *marked;
@@ -157,7 +157,8 @@ absl::StatusOr<std::string> SavedTextOf(std::string_view name, std::string_view 
                                         SavedFormat format) {
   SavedText saved = DecodeSavedText(bytes, format);
   if (saved.problem.empty()) return std::move(saved.text);
-  return MakeStatus(absl::StatusCode::kInvalidArgument, "{}:{}: {}", name, saved.line, saved.problem);
+  return MakeStatus(absl::StatusCode::kInvalidArgument, "{}:{}: {}", name, saved.line,
+                    saved.problem);
 }
 
 std::string ReadableComment(std::string_view comment) {

@@ -34,8 +34,10 @@ TEST(SavedTextTest, AMarkDecidesInEveryFormat) {
   for (const SavedFormat format : kCheckedFormats) {
     EXPECT_EQ(Decoded("\uFEFFgrün \U0001F511\r\n", format), "grün \U0001F511\r\n");
     for (const bool little : {true, false}) {
-      EXPECT_EQ(Decoded(InUnits<char16_t>(u"\uFEFFgrün \U0001F511", little), format), "grün \U0001F511");
-      EXPECT_EQ(Decoded(InUnits<char32_t>(U"\uFEFFgrün \U0001F511", little), format), "grün \U0001F511");
+      EXPECT_EQ(Decoded(InUnits<char16_t>(u"\uFEFFgrün \U0001F511", little), format),
+                "grün \U0001F511");
+      EXPECT_EQ(Decoded(InUnits<char32_t>(U"\uFEFFgrün \U0001F511", little), format),
+                "grün \U0001F511");
       EXPECT_TRUE(DecodeSavedText(InUnits<char16_t>(u"no mark", little), format).is_binary);
     }
   }

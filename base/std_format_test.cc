@@ -5,7 +5,9 @@
 namespace holdfast {
 namespace {
 
-TEST(StdFormatTest, HasTheSpecificationsOfCpp23) { EXPECT_EQ(std::format("{:?}", "a\n"), R"("a\n")"); }
+TEST(StdFormatTest, HasTheSpecificationsOfCpp23) {
+  EXPECT_EQ(std::format("{:?}", "a\n"), R"("a\n")");
+}
 
 }  // namespace
 }  // namespace holdfast

@@ -37,7 +37,7 @@ grpc::Status ParseWithinLimits(grpc::ByteBuffer* bytes, google::protobuf::Messag
 // More constrained than gRPC's own specialization for protobuf, and so preferred to it.
 namespace grpc {
 template <typename T>
-requires std::derived_from<T, google::protobuf::MessageLite>
+  requires std::derived_from<T, google::protobuf::MessageLite>
 class SerializationTraits<
     T, typename std::enable_if<std::is_base_of<grpc::protobuf::MessageLite, T>::value>::type> {
  public:

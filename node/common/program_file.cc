@@ -5,7 +5,7 @@
 namespace holdfast::node {
 
 bool ProgramWasReplaced() {
-  struct stat program {};
+  struct stat program{};
   return stat("/proc/self/exe", &program) == 0 && program.st_nlink == 0;
 }
 

@@ -77,7 +77,7 @@ std::string AskReasonSocket(const std::string& admin_socket) {
   const timeval timeout{1, 0};
   for (const int option : {SO_SNDTIMEO, SO_RCVTIMEO})
     (void)setsockopt(node, SOL_SOCKET, option, &timeout, sizeof timeout);
-  struct stat directory {};  // Root's, if there is none.
+  struct stat directory{};  // Root's, if there is none.
   (void)stat(ResolvedSocketPath(admin_socket).parent_path().c_str(), &directory);
   std::string text(kReasonBytesMax, '\0');
   const bool is_node = UseReasonAddress(connect, node, admin_socket) &&

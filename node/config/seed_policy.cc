@@ -29,7 +29,7 @@ absl::Status CheckSeedLevel(const NodeSettings& settings, const std::string& tex
 bool HasUnappliedEdit(const NodeSettings& settings, absl::Time last_change,
                       const std::vector<std::string>& versions) {
   const std::string& path = settings.policy_file;
-  struct stat entry {};
+  struct stat entry{};
   if (stat(path.c_str(), &entry) != 0 || absl::TimeFromTimespec(entry.st_mtim) <= last_change) {
     return false;
   }

@@ -29,7 +29,7 @@ constexpr int kAuthoritiesMax = 100;
 int RefusePassphrase(char*, int, int, void*) { return -1; }
 
 absl::Time TimeOf(const ASN1_TIME* time) {
-  struct tm parts {};
+  struct tm parts{};
   if (ASN1_TIME_to_tm(time, &parts) != 1) return absl::InfinitePast();
   return absl::FromTM(parts, absl::UTCTimeZone());
 }

@@ -24,7 +24,8 @@ class AliasFileReader {
   explicit AliasFileReader(std::string_view default_domain) : default_domain_(default_domain) {}
 
   AliasFile Read(std::string_view bytes) && {
-    const std::string text = DecodeListText(bytes, SavedFormat::kAddressList, &file_.problems, &file_.notes);
+    const std::string text =
+        DecodeListText(bytes, SavedFormat::kAddressList, &file_.problems, &file_.notes);
     std::string entry;
     size_t indent = 0;  // That of the first entry, in a map that was pasted with a margin.
     for (ListLines lines(text); lines.NextEntry();) {

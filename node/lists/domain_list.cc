@@ -48,7 +48,8 @@ class DomainFileReader {
   explicit DomainFileReader(DomainPairs pairs) : pairs_(pairs) {}
 
   DomainFile Read(std::string_view bytes) && {
-    const std::string text = DecodeListText(bytes, SavedFormat::kAddressList, &file_.problems, &file_.notes);
+    const std::string text =
+        DecodeListText(bytes, SavedFormat::kAddressList, &file_.problems, &file_.notes);
     pairs_ == DomainPairs::kDomains ? ReadWords(text) : ReadTable(text);
     wildcards_.Note("entries for all domains or for subdomains were skipped", &file_.notes,
                     "list each domain, or give its parent a profile with include_subdomains");

@@ -484,7 +484,8 @@ bool IsOtherAddressType(std::string_view attribute, std::string_view value) {
 
 RecipientFile ReadRecipientFile(std::string_view bytes, const RecipientFileOptions& options) {
   RecipientCollector out(options);
-  const std::string text = DecodeListText(bytes, SavedFormat::kAddressList, &out.file().problems, &out.file().notes);
+  const std::string text =
+      DecodeListText(bytes, SavedFormat::kAddressList, &out.file().problems, &out.file().notes);
   if (LdifReader::Recognizes(text)) {
     LdifReader(&out).Read(text);
   } else if (std::optional<CsvLayout> layout = DetectRecipientCsv(text, out.column_keys())) {

@@ -107,7 +107,8 @@ TEST(RecipientFileTest, MalformedAndAmbiguousLinesAreReportedByNumber) {
     EXPECT_TRUE(RecipientsIn(file).starts_with(problem)) << file << RecipientsIn(file);
   }
   EXPECT_TRUE(RecipientsIn(std::string("PK\3\4\0\0x", 7)).starts_with("0: this is a spread"));
-  EXPECT_TRUE(RecipientsIn(std::string("\xFF\xFEx\0y", 5)).starts_with("1: this line is not valid UTF-16"));
+  EXPECT_TRUE(
+      RecipientsIn(std::string("\xFF\xFEx\0y", 5)).starts_with("1: this line is not valid UTF-16"));
 }
 
 TEST(RecipientFileTest, TargetsThatAreNotKeysAreReturnedWithTheirLines) {

@@ -146,7 +146,7 @@ absl::Status Outbox::Load() {
 }
 
 absl::StatusOr<bool> Outbox::HasRoom(uint64_t bytes) const {
-  struct statvfs disk {};
+  struct statvfs disk{};
   if (statvfs(folder_.c_str(), &disk) != 0) return Failed("cannot stat", folder_);
   const uint64_t free = uint64_t{disk.f_bavail} * disk.f_frsize;
   return free >= limits_.free_bytes_min && free - limits_.free_bytes_min >= bytes;

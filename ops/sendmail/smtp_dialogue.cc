@@ -36,8 +36,7 @@ std::string ParameterRefusal(smtp::ParameterError error) {
 
 std::string ReplyTo(const SubmitResult& result) {
   std::string text = result.text.substr(0, kReplyTextBytesMax);
-  std::replace_if(
-      text.begin(), text.end(), [](char c) { return c < ' ' || c > '~'; }, '?');
+  std::replace_if(text.begin(), text.end(), [](char c) { return c < ' ' || c > '~'; }, '?');
   switch (result.code) {
     case EX_OK:
       // The node's own reply has the queue id.

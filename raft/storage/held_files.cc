@@ -37,7 +37,7 @@ class HeldDescriptor {
     return end >= 0 && std::cmp_less(end, bytes);
   }
   bool IsOtherThan(const struct stat& file) const {
-    struct stat own {};
+    struct stat own{};
     return fstat(number_, &own) == 0 && own.st_ino != file.st_ino;
   }
 
@@ -112,7 +112,7 @@ absl::Status SyncHeldDirectory(const std::string& path) {
 
 // With its parents. False, and nothing is made, if that would be on another device.
 bool MakeDirectoryOn(dev_t device, const std::filesystem::path& path) {
-  struct stat found {};
+  struct stat found{};
   if (stat(path.c_str(), &found) == 0) return found.st_dev == device;
   if (errno != ENOENT) return true;  // The operation that needs it reports the error.
   const std::filesystem::path parent = path.has_parent_path() ? path.parent_path() : ".";
@@ -171,7 +171,7 @@ bool HeldFile::IsLost(const std::string& path) const {
     size = size_;
     if (is_written_) written = descriptor_;
   }
-  struct stat found {};
+  struct stat found{};
   if (stat(path.c_str(), &found) != 0) return errno == ENOENT;
   // A complete file may have been replaced by a copy, which is as good.
   return std::cmp_less(found.st_size, size) || (written != nullptr && written->IsOtherThan(found));
@@ -231,7 +231,7 @@ void HeldFiles::AddExisting() {
        one.increment(error)) {
     const std::string name = one->path().filename();
     if (name.starts_with(kScratchPrefix)) (void)unlink(one->path().c_str());
-    struct stat found {};
+    struct stat found{};
     if (!IsOfStore(name) || stat(one->path().c_str(), &found) != 0) continue;
     const auto file = std::make_shared<HeldFile>();
     const MutexLock lock(mutex_);
@@ -294,7 +294,7 @@ absl::Status HeldFiles::CheckDirectory() {
                       "{} was replaced, or its disk was unmounted or mounted over", directory_);
   };
   const MutexLock lock(directory_mutex_);
-  struct stat found {};
+  struct stat found{};
   if (stat(directory_.c_str(), &found) != 0) {
     if (errno != ENOENT || !inode_) return absl::OkStatus();  // The operation reports this error.
     if (!MakeDirectoryOn(inode_->first, directory_)) return replaced();

@@ -120,33 +120,16 @@ TEST(TemplateTest, ARecipientCannotHaveAnOptionField) {
 TEST(TemplateTest, ValuesCannotAddFieldsOrAddresses) {
   const std::vector<std::pair<std::function<void(Draft&)>, std::string>> cases = {
       {[](Draft& d) { d.subject = "{{break}}"; }, "subject: a header value cannot contain a line"},
-      {[](Draft& d) {
-         d.headers = {{"X-A", "{{break}}"}};
-       },
-       "headers/X-A: a header value cannot"},
+      {[](Draft& d) { d.headers = {{"X-A", "{{break}}"}}; }, "headers/X-A: a header value cannot"},
       {[](Draft& d) { d.from.name = "{{break}}"; }, "from: a header value cannot"},
       {[](Draft& d) { d.from.address = "{{two}}@a.example"; }, "from: the address cannot contain"},
-      {[](Draft& d) {
-         d.reply_to = {{"", "{{two}}"}};
-       },
-       "is not an email address"},
-      {[](Draft& d) {
-         d.headers = {{"Sender", "{{two}} <s@shop.example>"}};
-       },
+      {[](Draft& d) { d.reply_to = {{"", "{{two}}"}}; }, "is not an email address"},
+      {[](Draft& d) { d.headers = {{"Sender", "{{two}} <s@shop.example>"}}; },
        "Sender: \"a@a.example, b@b.example\" <s@shop.example>\r\n"},
       {[](Draft& d) { d.subject = "{{word}}"; }, "Subject: =?utf-8?B?PT91dGYtOD9RP3g/PQ==?=\r\n"},
-      {[](Draft& d) {
-         d.headers = {{"FROM", "x@bank.example"}};
-       },
-       "FROM cannot be set"},
-      {[](Draft& d) {
-         d.headers = {{"X: y", "z"}};
-       },
-       "is not a header field name"},
-      {[](Draft& d) {
-         d.attachments = {{"a\r\nb", "", "", ""}};
-       },
-       "attachments/0/filename: "},
+      {[](Draft& d) { d.headers = {{"FROM", "x@bank.example"}}; }, "FROM cannot be set"},
+      {[](Draft& d) { d.headers = {{"X: y", "z"}}; }, "is not a header field name"},
+      {[](Draft& d) { d.attachments = {{"a\r\nb", "", "", ""}}; }, "attachments/0/filename: "},
   };
   const std::string variables = VariablesOf({{"break", "a\r\nBcc: b@b.example"},
                                              {"two", "a@a.example, b@b.example"},

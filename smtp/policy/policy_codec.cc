@@ -45,8 +45,7 @@ std::string PrependedField(std::string_view text) {
   if (colon == 0 || colon == std::string::npos) return "";
   if (!std::ranges::all_of(field.substr(0, colon), absl::ascii_isgraph)) return "";
   std::ranges::replace(field, '\t', ' ');
-  std::ranges::replace_if(
-      field, [](char c) { return !absl::ascii_isprint(c); }, '?');
+  std::ranges::replace_if(field, [](char c) { return !absl::ascii_isprint(c); }, '?');
   return field + "\r\n";
 }
 

@@ -21,7 +21,7 @@ constexpr size_t kNamesTold = 3;
 constexpr size_t kNameBytesMax = 100;
 
 std::string DateOf(const ASN1_TIME* time) {
-  struct tm parts {};
+  struct tm parts{};
   if (ASN1_TIME_to_tm(time, &parts) != 1) return "at an invalid time";
   return absl::FormatTime("%Y-%m-%d", absl::FromTM(parts, absl::UTCTimeZone()),
                           absl::UTCTimeZone());

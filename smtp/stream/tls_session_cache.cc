@@ -55,7 +55,7 @@ absl::Time TlsSessionCache::ExpiryOf(SSL* ssl, absl::Time now) {
   if (SSL_get_verify_result(ssl) != X509_V_OK) return expiry;
   const STACK_OF(X509)* const chain = SSL_get0_verified_chain(ssl);
   for (int i = 0; i < sk_X509_num(chain); ++i) {
-    struct tm parts {};
+    struct tm parts{};
     if (ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain, i)), &parts) != 1) return now;
     expiry = std::min(expiry, absl::FromTM(parts, absl::UTCTimeZone()));
   }

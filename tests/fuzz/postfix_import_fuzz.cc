@@ -35,8 +35,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   for (const cli::PostfixFinding& finding : result.findings) {
     if (finding.file == source.main_name) told.insert(finding.line);
   }
-  for (const cli::PostfixEntry& entry :
-       cli::ReadPostfixSettings(cli::PlainPostfixText("", source.main).value_or(""), source.main_name)) {
+  for (const cli::PostfixEntry& entry : cli::ReadPostfixSettings(
+           cli::PlainPostfixText("", source.main).value_or(""), source.main_name)) {
     HOLDFAST_CHECK(told.contains(entry.line));
   }
   return 0;

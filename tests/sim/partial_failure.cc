@@ -115,8 +115,7 @@ void PartialFailure::CutLink() {
   const absl::Duration start = now() + kAcceptAfterCutMax;
   const absl::Duration end = start + absl::Seconds(static_cast<int64_t>(rng_.Between(5, 20)));
   const absl::Duration commit_timeout = victim_.options().commit_timeout;
-  ExpectAccepted(
-      start, [&] { return now() >= end; }, commit_timeout);
+  ExpectAccepted(start, [&] { return now() >= end; }, commit_timeout);
   RunFor(commit_timeout);
   parts_.network.Mend();
 }

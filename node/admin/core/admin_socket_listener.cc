@@ -34,13 +34,13 @@ absl::Status Failed(const std::string& path, std::string_view why) {
 }
 
 void RemoveSocket(const std::string& path) {
-  struct stat entry {};
+  struct stat entry{};
   if (lstat(path.c_str(), &entry) == 0 && S_ISSOCK(entry.st_mode)) unlink(path.c_str());
 }
 
 std::string UserNameOf(uid_t uid) {
   std::array<char, 4096> buffer{};
-  struct passwd entry {};
+  struct passwd entry{};
   struct passwd* found = nullptr;
   if (getpwuid_r(uid, &entry, buffer.data(), buffer.size(), &found) != 0 || found == nullptr) {
     return "";

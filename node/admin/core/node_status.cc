@@ -150,7 +150,7 @@ std::vector<MetricSample> NodeStatus::CountOwnProblems() const {
 
 void NodeStatus::AddGauges(MetricRegistry& registry) const {
   const auto add = [&](std::string_view name, std::string_view help,
-                       uint64_t queue::Totals::*count) {
+                       uint64_t queue::Totals::* count) {
     registry.AddGaugeFunction(name, help, [this, count] {
       queue::Totals all;
       for (uint32_t group = 1; group <= parts_.queues.size(); ++group) {

@@ -37,9 +37,11 @@ void KeepSelected(const admin::QueueFilter& filter, const queue::QueueFilter& li
         std::max(at - absl::FromUnixMicros(message.row.accepted_us()), absl::ZeroDuration());
     return age < absl::Seconds(filter.age_seconds_min()) ||
            (filter.age_seconds_max() != 0 && age >= absl::Seconds(filter.age_seconds_max())) ||
-           std::ranges::all_of(message.units, [&](const queue::UnitView& unit) {
-             return SelectedRecipients(filter, listed, policy, message, unit).empty();
-           });
+           std::ranges::all_of(
+               message.units,
+               [&](const queue::UnitView& unit) {
+                 return SelectedRecipients(filter, listed, policy, message, unit).empty();
+               });
   });
 }
 

@@ -14,7 +14,7 @@ namespace {
 constexpr int kHandshakeRoundsMax = 32;
 
 absl::Time TimeOfAsn1(const ASN1_TIME* time) {
-  struct tm parts {};
+  struct tm parts{};
   return ASN1_TIME_to_tm(time, &parts) == 1 ? absl::FromTM(parts, absl::UTCTimeZone())
                                             : absl::UnixEpoch();
 }

@@ -37,8 +37,7 @@ raft::BodyKey KeyOfDamaged(const admin::DamagedBody& body) {
 
 std::string ScrubText(std::string_view text) {
   std::string out(text.substr(0, kScrubTextBytesMax));
-  std::ranges::replace_if(
-      out, [](unsigned char c) { return c < ' ' || c > '~'; }, '?');
+  std::ranges::replace_if(out, [](unsigned char c) { return c < ' ' || c > '~'; }, '?');
   return out;
 }
 

@@ -45,7 +45,7 @@ std::vector<MetricSample> BounceSamples(const TrafficStats& figures) {
 
 void OverviewCache::AddMetrics(MetricRegistry& registry) {
   const auto add_total = [&](std::string_view name, std::string_view what,
-                             uint64_t queue::Totals::*count) {
+                             uint64_t queue::Totals::* count) {
     registry.AddGaugeFunction(name, Help(what, kSumHelp), [this, count] {
       return static_cast<double>(maker_.LedTotals().*count);
     });
@@ -57,7 +57,7 @@ void OverviewCache::AddMetrics(MetricRegistry& registry) {
       Help("Age of the oldest message that is not held, accurate to a minute plus 12%.", kMaxHelp),
       [this] { return Samples()->led_oldest; });
   const auto add_series = [&](std::string_view name, std::string_view what, std::string_view how,
-                              std::vector<MetricSample> QueueSamples::*samples) {
+                              std::vector<MetricSample> QueueSamples::* samples) {
     registry.AddSeriesFunction(name, Help(what, how), MetricKind::kGauge,
                                [this, samples] { return *Samples().*samples; });
   };

@@ -141,7 +141,7 @@ class KeptService final : public AdminMethods<admin::Kept>, public HostedStateSo
   using TakePage = std::function<absl::Status(GroupId, MailPage&)>;
 
   void AddMetrics(MetricRegistry& registry) const {
-    const auto read = [&groups = groups_, ids = ids_](uint64_t KeptReach::*figure) {
+    const auto read = [&groups = groups_, ids = ids_](uint64_t KeptReach::* figure) {
       return [&groups, ids, figure] {
         return static_cast<double>(ReachOf(groups, ids, {}).value_or(KeptReach()).*figure);
       };

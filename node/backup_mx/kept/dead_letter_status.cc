@@ -30,7 +30,7 @@ std::string RecipientCountText(uint64_t count) {
 
 DeadLetterStatus::DeadLetterStatus(MetricRegistry& registry) {
   using Totals = UndeliveredTotals;
-  const auto read = [this](uint64_t Totals::*count) {
+  const auto read = [this](uint64_t Totals::* count) {
     return [this, count] { return static_cast<double>(Get().*count); };
   };
   registry.AddGaugeFunction("holdfast_dead_letters",
@@ -63,7 +63,7 @@ DeadLetterStatus::DeadLetterStatus(MetricRegistry& registry) {
       "holdfast_unreported_evicted_timestamp_seconds",
       "When the cluster last evicted an unreported dead letter for lack of disk space; 0: never.",
       [this] { return static_cast<double>(absl::ToUnixSeconds(Get().last_eviction)); });
-  const auto add_loss = [&](const char* kind, uint64_t Totals::*count) {
+  const auto add_loss = [&](const char* kind, uint64_t Totals::* count) {
     registry.AddGaugeFunction(
         "holdfast_unreported_losses",
         "Unreported failures since the cluster began whose copy was evicted, was kept for a day or "

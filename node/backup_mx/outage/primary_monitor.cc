@@ -19,8 +19,7 @@ constexpr absl::Duration kOffersRenewal = absl::Hours(1);
 
 std::string PrimaryMonitor::StoredReply(std::string_view reply) {
   std::string text = smtp::Printable(WithoutRemark(reply), kStoredReplyBytesMax);
-  std::ranges::replace_if(
-      text, [](char c) { return static_cast<uint8_t>(c) > 127; }, '?');
+  std::ranges::replace_if(text, [](char c) { return static_cast<uint8_t>(c) > 127; }, '?');
   return text;
 }
 

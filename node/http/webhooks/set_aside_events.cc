@@ -48,8 +48,7 @@ admin::SetAsideEvents SetAsideEventsOf(const RecordSnapshot& records, std::strin
 void AddSetAsideEvent(const admin::MailEvent& event, std::string_view problem,
                       admin::SetAsideEvents& events) {
   // After a failover, or for a second recipient.
-  if (std::ranges::contains(events.events(), event.id(), &admin::SetAsideEvents::Event::id))
-    return;
+  if (std::ranges::contains(events.events(), event.id(), &admin::SetAsideEvents::Event::id)) return;
   admin::SetAsideEvents::Event& added = *events.add_events();
   added.set_id(event.id());
   added.set_type(event.type());

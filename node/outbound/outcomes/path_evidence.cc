@@ -183,7 +183,7 @@ PathView PathEvidence::ViewOf(const AttemptTask& task) const {
 }
 
 bool PathEvidence::Compare(const PathView& view, const AttemptTask& task,
-                           absl::Time PathRefusal::*result) {
+                           absl::Time PathRefusal::* result) {
   if (task.attempts_before == 0) return false;
   bool found = false;
   for (auto& [source, series] : hops_[view.hop].series) {

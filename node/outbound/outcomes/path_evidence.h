@@ -170,7 +170,7 @@ class PathEvidence {
   // When the third receiver refused two sources; InfiniteFuture if fewer have.
   absl::Time RelayRefusedAt(const PathView& view) const;
   // Sets `result` in the task's refusals from other sources. Returns whether there are any.
-  bool Compare(const PathView& view, const AttemptTask& task, absl::Time PathRefusal::*result);
+  bool Compare(const PathView& view, const AttemptTask& task, absl::Time PathRefusal::* result);
   // Returns whether the series goes on.
   bool Review(const std::string& hop, const PathSource& source, Series& series);
   // Returns whether the comparison with another source is over, and has not blamed this one.

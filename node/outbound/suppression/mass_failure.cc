@@ -131,7 +131,7 @@ std::span<const RefusedRecipient> BrokenEpisode(const UserEvidence& all, absl::T
   return run;
 }
 
-bool SpansSeveral(std::span<const RefusedRecipient> refusals, std::string Receiver::*part) {
+bool SpansSeveral(std::span<const RefusedRecipient> refusals, std::string Receiver::* part) {
   std::map<std::string_view, size_t> counts;
   size_t most = 0;
   for (const RefusedRecipient& one : refusals) most = std::max(most, ++counts[one.receiver.*part]);

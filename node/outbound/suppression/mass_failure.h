@@ -116,7 +116,7 @@ std::span<const RefusedRecipient> BrokenEpisode(const UserEvidence& all, absl::T
 // BrokenEpisode() does not need the refusals before this time.
 absl::Time EvidenceNeededFrom(const UserEvidence& all, absl::Time now);
 // Whether no single value of `part`, such as one domain, explains most of the refusals.
-bool SpansSeveral(std::span<const RefusedRecipient> refusals, std::string Receiver::*part);
+bool SpansSeveral(std::span<const RefusedRecipient> refusals, std::string Receiver::* part);
 
 void PutRefusal(const command::PendingSuppression& pending, TableBatch& batch);
 void DeleteRefusal(std::string_view list, const RefusedRecipient& refusal, TableBatch& batch);

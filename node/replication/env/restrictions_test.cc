@@ -78,7 +78,7 @@ TEST_F(RestrictionsTest, WaitForHellosDelaysOnlyDelivery) {
 }
 
 TEST_F(RestrictionsTest, NodeThatRefusesMailForLackOfResourcesStillDelivers) {
-  for (bool NodeFacts::*const fact :
+  for (bool NodeFacts::* const fact :
        {&NodeFacts::stopping, &NodeFacts::drained, &NodeFacts::disk_reserve_reached,
         &NodeFacts::disk_behind, &NodeFacts::cluster_space_short, &NodeFacts::overloaded}) {
     NodeFacts facts = facts_;

@@ -89,7 +89,7 @@ ClusterCounts CountCluster(const admin::ClusterStatusResponse& status) {
 void AddClusterGauges(MetricRegistry& registry,
                       std::function<absl::Status(admin::ClusterStatusResponse*)> read) {
   const auto counts = AddFirstClusterGauge(registry, std::move(read));
-  const auto add = [&](std::string_view name, std::string_view help, uint32_t ClusterCounts::*of) {
+  const auto add = [&](std::string_view name, std::string_view help, uint32_t ClusterCounts::* of) {
     registry.AddGaugeFunction(name, help,
                               [counts, of] { return static_cast<double>(*counts.*of); });
   };

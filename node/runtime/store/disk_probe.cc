@@ -25,16 +25,16 @@ struct MountRecord {
 
 std::optional<MountRecord> MountRecordOf(const std::string& data_dir) {
   const char* const directory = std::getenv("HOLDFAST_MOUNT_RECORD");
-  struct stat record {};
+  struct stat record{};
   if (directory == nullptr || stat(directory, &record) != 0) return std::nullopt;
   // Without its disk, a data directory below the mount point does not exist.
-  struct stat store {};
+  struct stat store{};
   for (std::filesystem::path path = data_dir; stat(path.c_str(), &store) != 0;
        path = path.parent_path()) {
     if (errno != ENOENT || !path.has_relative_path()) return std::nullopt;
   }
   // Without its disk, a directory outside /var may be on the root file system.
-  struct stat root {};
+  struct stat root{};
   const bool is_own =
       store.st_dev != record.st_dev && (stat("/", &root) != 0 || store.st_dev != root.st_dev);
   return MountRecord{format("{}/own-file-system", directory), is_own ? data_dir : ""};

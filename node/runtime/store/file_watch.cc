@@ -28,7 +28,7 @@ void WatchedSmallFile::Remember() {
   FILE* const opened = std::fopen(format("{}/{}", directory_, name_).c_str(), "re");
   if (opened == nullptr) return;  // The next call tries again, also after the errors below.
   std::shared_ptr<FILE> file(opened, [](FILE* one) { (void)std::fclose(one); });
-  struct stat found {};
+  struct stat found{};
   if (fstat(fileno(opened), &found) != 0 || found.st_size > kWatchedFileBytesMax) return;
   std::string content(static_cast<size_t>(found.st_size), '\0');
   if (std::fread(content.data(), 1, content.size(), opened) != content.size()) return;
@@ -56,7 +56,7 @@ absl::Status WatchedSmallFile::WriteAgain(bool exists) const {
 }
 
 std::optional<raft::LostFile> WatchedSmallFile::Check() {
-  struct stat found {};
+  struct stat found{};
   const bool exists = stat(format("{}/{}", directory_, name_).c_str(), &found) == 0;
   if (!exists && (errno != ENOENT || open_ == nullptr)) return std::nullopt;
   const bool is_same = exists && open_ != nullptr && found.st_ino == seen_.st_ino;

@@ -39,7 +39,7 @@ class WatchedSmallFile {
   std::string directory_;
   std::string name_;
   std::shared_ptr<FILE> open_;  // So that no later version gets the same inode number.
-  struct stat seen_ {};
+  struct stat seen_{};
   std::string content_;
   bool has_failed_ = false;
 };

@@ -32,7 +32,7 @@ std::vector<std::string> PathsWithPrefix(const std::string& directory, std::stri
 uint64_t BytesOfStore(const std::filesystem::path& parent, bool with_log) {
   uint64_t bytes = 0;
   for (const std::string& path : PathsWithPrefix(parent / "store", "")) {
-    struct stat file {};
+    struct stat file{};
     if ((with_log || !path.ends_with(".log")) && stat(path.c_str(), &file) == 0)
       bytes += static_cast<uint64_t>(file.st_size);
   }

@@ -291,9 +291,8 @@ bool IsClusterHost(const std::string& host, const ClusterIdentity& identity, smt
     if (!IsQualifiedName(name)) continue;
     std::ranges::copy(LookUpHost(name, dns).addresses, std::back_inserter(ours));
   }
-  return std::ranges::any_of(LookUpHost(host, dns).addresses, [&ours](const auto& one) {
-    return std::ranges::contains(ours, one);
-  });
+  return std::ranges::any_of(LookUpHost(host, dns).addresses,
+                             [&ours](const auto& one) { return std::ranges::contains(ours, one); });
 }
 
 std::vector<DnsRecord> MxRecordsFor(const std::string& domain, const ClusterIdentity& identity,

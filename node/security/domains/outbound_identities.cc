@@ -39,7 +39,7 @@ ServedCertificate Described(const X509* certificate) {
   }
   OPENSSL_free(der);
   key.resize(size);
-  struct tm end {};
+  struct tm end{};
   const bool known = ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1;
   return {std::move(whole), std::move(key),
           known ? absl::FromTM(end, absl::UTCTimeZone()) : absl::InfiniteFuture()};

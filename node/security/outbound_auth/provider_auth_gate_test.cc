@@ -55,8 +55,7 @@ routes {
   // Whether that address of a pool of six could try.
   bool TryFrom(const std::string& address, LoginEnd end) {
     LoginPass pass;
-    watch_.Enter(
-        route_, [&pass](LoginPass given) { pass = std::move(given); }, address);
+    watch_.Enter(route_, [&pass](LoginPass given) { pass = std::move(given); }, address);
     if (pass.status.ok())
       watch_.Leave(route_, pass, end, "535 no", {address, {"a", "b", "c", "d", "e", "f"}});
     return pass.status.ok();

@@ -57,7 +57,7 @@ std::string NamePart(const X509_NAME* name, int nid) {
 }
 
 absl::Time Asn1Time(const ASN1_TIME* time) {
-  struct tm parts {};
+  struct tm parts{};
   return ASN1_TIME_to_tm(time, &parts) == 1 ? absl::FromTM(parts, absl::UTCTimeZone())
                                             : absl::UnixEpoch();
 }

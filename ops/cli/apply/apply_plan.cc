@@ -542,7 +542,7 @@ class Planner {
     for (const admin::ClusterNode& member : state_.cluster.nodes()) {
       if (ByName(want_.members()).Has(MemberHostname(member)) ||
           std::ranges::contains(want_.members(), MemberHostname(member),
-                             &config::MemberEntry::renamed_from))
+                                &config::MemberEntry::renamed_from))
         continue;
       if (options_.prune) {
         plan_.membership_commands.push_back(

@@ -23,8 +23,7 @@ namespace {
 using google::protobuf::TextFormat;
 
 std::string Blanked(std::string text) {
-  std::ranges::replace_if(
-      text, [](char c) { return c != '\n'; }, ' ');
+  std::ranges::replace_if(text, [](char c) { return c != '\n'; }, ' ');
   return text;
 }
 

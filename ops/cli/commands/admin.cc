@@ -71,7 +71,7 @@ void AddAccountAdd(CLI::App* group, Session& session) {
         (!session.Call(&AccountsStub::AccountList, {}, &list) ||
          NoteIfExists(session,
                       std::ranges::contains(list.accounts(), absl::AsciiStrToLower(request->name()),
-                                         &admin::Account::name),
+                                            &admin::Account::name),
                       "account " + request->name())))
       return;
     session.Show(&AccountsStub::AccountAdd, *request, [&](const auto& response) {

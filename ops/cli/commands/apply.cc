@@ -62,7 +62,8 @@ absl::StatusOr<std::string> ReadReferencedSecret(const std::filesystem::path& cl
   const std::string path = cluster_file.parent_path() / reference.file();
   const node::FileText file = node::ReadWholeFile(path);
   if (!file.problems.empty()) return absl::NotFoundError(file.problems.front().ToString(path));
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string text, SavedTextOf(path, file.text, SavedFormat::kPlain));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string text,
+                            SavedTextOf(path, file.text, SavedFormat::kPlain));
   return TrimSecret(text);
 }
 

@@ -66,7 +66,7 @@ void RunAdministrator(Session& session, const AdministratorRequest& request) {
   KeyedCertificate issuer;
   const bool has_issuer = FileExists(request.authority_file()) || FileExists(request.key_file());
   if (!session.ReadPem(format("{}/{}", request.authority, kAuthorityFile),
-                        bundle.mutable_authority()) ||
+                       bundle.mutable_authority()) ||
       (has_issuer && (!session.ReadPem(request.authority_file(), &issuer.certificate_pem) ||
                       !session.ReadPem(request.key_file(), &issuer.key_pem)))) {
     return;

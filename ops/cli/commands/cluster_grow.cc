@@ -187,7 +187,9 @@ class Growth {
   }
 
   bool ReadLocalFiles() {
-    if (!session_.ReadFile(request_.config, SavedFormat::kConfiguration, &files_.node_file) || !CanBeWritten()) return false;
+    if (!session_.ReadFile(request_.config, SavedFormat::kConfiguration, &files_.node_file) ||
+        !CanBeWritten())
+      return false;
     files_.tls_files = ReadTlsFilesOf(NodeFileInEffect());
     const std::string authority = AdminAuthorityFileOf(files_.node_file);
     return IsNodeFileOf(session_, request_.config, cluster_.node_id()) &&

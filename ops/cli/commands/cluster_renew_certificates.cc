@@ -30,9 +30,9 @@ class NodeRenewal {
   bool ReadAuthority() {
     return HasExistingAuthority(session_, request_.authority) &&
            session_.ReadPem(format("{}/{}", request_.authority, kAuthorityFile),
-                             &authority_.certificate_pem) &&
+                            &authority_.certificate_pem) &&
            session_.ReadPem(format("{}/{}", request_.authority, kAuthorityKeyFile),
-                             &authority_.key_pem);
+                            &authority_.key_pem);
   }
 
   absl::Status AddHosts(uint64_t node_id, const std::vector<std::string>& hosts) {

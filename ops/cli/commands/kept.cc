@@ -283,8 +283,7 @@ void AddCopyOptions(CLI::App* verb, const SharedSelection& selection, const char
         {"--quarantined", &Selection::set_quarantined, "mail whose quarantine expired"},
         {"--unreported", &Selection::set_unreported,
          "only undelivered mail whose DSN was withheld, was impossible or failed"}}) {
-    verb->add_flag_callback(
-        name, [selection, set = set] { ((*selection).*set)(true); }, text);
+    verb->add_flag_callback(name, [selection, set = set] { ((*selection).*set)(true); }, text);
   }
   AddDomainOptions(verb, selection);
   verb->get_option("--primary")->check(RefuseEmptySelector);

@@ -52,7 +52,8 @@ SavedText ReadEnvelopeFile(std::istream& file) {
 std::string ClusterOfExport(const std::filesystem::path& path) {
   std::ifstream file(path / "report.json", std::ios::binary);
   google::protobuf::Struct report;
-  if (!google::protobuf::util::JsonStringToMessage(ReadEnvelopeFile(file).text, &report).ok()) return "";
+  if (!google::protobuf::util::JsonStringToMessage(ReadEnvelopeFile(file).text, &report).ok())
+    return "";
   return (*report.mutable_fields())["cluster_id"].string_value();
 }
 

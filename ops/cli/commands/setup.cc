@@ -253,7 +253,7 @@ class Setup {
     if (!session_.Call(&Stub::Status, admin::StatusRequest(), &status)) return false;
     const absl::Time started = absl::FromUnixSeconds(status.started().seconds()) +
                                absl::Nanoseconds(status.started().nanos());
-    struct stat entry {};
+    struct stat entry{};
     if (file.text == file.existing &&
         (stat(file.path.c_str(), &entry) != 0 || absl::TimeFromTimespec(entry.st_mtim) <= started))
       return true;
@@ -285,7 +285,8 @@ class Setup {
 
   void JoinWithBundle() {
     std::string node_file;
-    if (!Unpack() || !session_.ReadFile(request_.config(), SavedFormat::kConfiguration, &node_file)) return;
+    if (!Unpack() || !session_.ReadFile(request_.config(), SavedFormat::kConfiguration, &node_file))
+      return;
     if (FileExists(node::ServicesCopyPath(request_.config())) &&
         !session_.Check(ProvideServicesCopy(node_file, request_.config())))
       return;

@@ -23,8 +23,7 @@ struct TableLine {
 };
 
 std::vector<TableLine> ReadTableLines(std::string_view text) {
-  const std::string plain =
-      absl::StrReplaceAll(ToAbsl(text), {{"\r\n", "\n"}, {"\r", "\n"}});
+  const std::string plain = absl::StrReplaceAll(ToAbsl(text), {{"\r\n", "\n"}, {"\r", "\n"}});
   std::vector<TableLine> lines;
   int number = 0;
   for (const absl::string_view line : absl::StrSplit(plain, '\n')) {

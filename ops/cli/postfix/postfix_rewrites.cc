@@ -101,7 +101,7 @@ LocalClients ReadLocalClients(const PostfixContext& context,
 }
 
 void AddRewriteRules(const PostfixContext& context, const std::vector<PostfixRewrite>& rewrites,
-                     PostfixResults PostfixRewrite::*side, const std::string& clients,
+                     PostfixResults PostfixRewrite::* side, const std::string& clients,
                      PostfixMailRules* rules) {
   struct Shared {
     PostfixEntry from;

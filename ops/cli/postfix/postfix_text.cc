@@ -82,7 +82,8 @@ std::string AbridgedList(const std::vector<std::string>& names) {
 }
 
 absl::StatusOr<std::string> PlainPostfixText(std::string_view file, std::string_view bytes) {
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string text, SavedTextOf(file, bytes, SavedFormat::kCommentLines));
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string text,
+                            SavedTextOf(file, bytes, SavedFormat::kCommentLines));
   return absl::StrReplaceAll(text, {{"\r\n", "\n"}, {"\r", "\n"}});
 }
 

@@ -32,7 +32,7 @@ constexpr const char* kLocalListener = R"(listeners { address: "127.0.0.1:25" ro
 absl::Status MakeNodeDirectory(const std::string& path) {
   HOLDFAST_RETURN_IF_ERROR(MakeDirectory(path));
   const group* const own = getgrnam(kUser);
-  struct stat made {};
+  struct stat made{};
   // Permissions that differ from MakeDirectory()'s were set on purpose and are kept.
   const bool is_ours = stat(path.c_str(), &made) == 0 && made.st_uid == 0 && made.st_gid == 0 &&
                        (made.st_mode & 0777) == 0700;
@@ -221,7 +221,8 @@ void SetupFiles::ChooseDomainKind(SetupAnswers& answers, bool node_runs) {
 }
 
 bool SetupFiles::ReadExisting(GeneratedFile& file) {
-  return !FileExists(file.path) || session_.ReadFile(file.path, SavedFormat::kConfiguration, &file.existing);
+  return !FileExists(file.path) ||
+         session_.ReadFile(file.path, SavedFormat::kConfiguration, &file.existing);
 }
 
 // Fails with `problem` and the settings that the user has to enter.

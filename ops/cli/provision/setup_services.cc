@@ -181,7 +181,7 @@ std::vector<std::string> SetupServices::OptionsLeft(const admin::Backup& stored,
     });
   };
   const std::string policy = stored.policies().empty() ? "" : stored.policies(0).text();
-  const auto lacks = [&](std::string ServiceOptions::*option) {
+  const auto lacks = [&](std::string ServiceOptions::* option) {
     ServiceOptions stream;
     stream.*option = options_.*option;
     const absl::StatusOr<std::string> text = PolicyWithServices(policy, stream);

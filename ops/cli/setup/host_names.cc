@@ -36,7 +36,7 @@ std::string RecordText(const ns_msg& message, const ns_rr& row) {
 }
 
 std::vector<std::string> Ask(const std::string& name, ns_type type) {
-  struct __res_state state {};
+  struct __res_state state{};
   if (res_ninit(&state) != 0) return {};
   state.retrans = kSeconds;
   state.retry = kTries;
