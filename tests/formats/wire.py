@@ -36,6 +36,7 @@ COMMANDS_OF_LEVEL_5 = {"rebuild_node"}
 READ_PAST = {
     "holdfast.peer_call.Request: field 360": "a fresh heartbeat: an older node refuses it, and its last one counts",
     "holdfast.peer_call.Answer: field 360": "the answer, to those who asked",
+    "holdfast.peer_call.Fitness: field 42": "it only explains `recovering`, by which an older node acts",
 }
 
 
