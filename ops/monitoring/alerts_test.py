@@ -224,7 +224,8 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
         Alert("HoldfastClockOff", WARNING,
               "The clock of mx2:7080 is 1m 15s off the other nodes'. At 30 seconds the node refuses mail.",
               node(2))]),
-    "one certificate on all nodes ends": (World().put("holdfast_certificate_days_left", 9.7, use="smtp"), [
+    "one certificate on all nodes ends": (World().put("holdfast_certificate_days_left", 9.7, use="smtp")
+                                          .put("holdfast_certificate_warning_days", 14, use="smtp"), [
         Alert("HoldfastCertificateEnds", WARNING,
               "The smtp certificate expires in 10 days on mx1:7080 mx2:7080 mx3:7080.", {"use": "smtp"})]),
     "a short-lived certificate is not due": (World().put("holdfast_certificate_days_left", 2, use="smtp")
@@ -237,7 +238,8 @@ CASES: dict[str, tuple[World, list[Alert]]] = {
         Alert("HoldfastCertificateMissing", WARNING,
               "mx2:7080 has no TLS certificate for its hostname. `holdfast status` there gives the next step.",
               node(2))]),
-    "a node's certificate is over": (World().put("holdfast_certificate_days_left", -1, 2, use="cluster"), [
+    "a node's certificate is over": (World().put("holdfast_certificate_days_left", -1, 2, use="cluster")
+                                     .put("holdfast_certificate_warning_days", 60, use="cluster"), [
         Alert("HoldfastCertificateEnds", CRITICAL,
               "The cluster certificate has expired on mx2:7080.", {"use": "cluster"})]),
     "an ACME order fails": (World().put("holdfast_acme_names_failing", 1), [

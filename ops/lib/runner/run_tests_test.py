@@ -67,7 +67,7 @@ def every_target_runs_at_most_once_in_each_build():
             expect(builds and len(builds) == len(set(builds)), f"{target} runs in {builds}")
 
 
-def ci_runs_every_unit_test_and_all_sanitizes_it():
+def ci_runs_every_unit_test_and_all_in_both_builds():
     for label, tags, in_ci in (("//smtp/dns:dns_test", (), "asan"), ("//base:base_test", ("tsan",), "asan"),
                                ("//ops/cli/core:core_test", (), "opt"), ("//node/config:config_test", (), "opt"),
                                ("//tests/fuzz:a_corpus_test", (), "opt"),
@@ -75,7 +75,7 @@ def ci_runs_every_unit_test_and_all_sanitizes_it():
         target = Target(label, Tier.CI, frozenset(tags), compiled=True)
         expect_equal([step.config for step in test_tiers.EXTENDED if step.takes(target)], [in_ci], label)
         expect_equal([step.config for step in test_tiers.ALL if step.takes(target)],
-                     ["asan", "tsan"] if "tsan" in tags else ["asan"], label)
+                     ["opt", "asan", "tsan"] if "tsan" in tags else ["opt", "asan"], label)
 
 
 def ci_runs_the_ci_cases_of_a_quick_test():
@@ -219,7 +219,7 @@ if __name__ == "__main__":
     sys.exit(cases.main(__doc__, [(case.__name__.replace("_", " "), case) for case in (
         a_target_without_cases_fails, a_crash_after_the_count_fails, skipped_cases_are_named, cpu_time_is_read,
         failures_are_repeated, every_target_runs_at_most_once_in_each_build, ci_runs_the_ci_cases_of_a_quick_test,
-        ci_runs_every_unit_test_and_all_sanitizes_it,
+        ci_runs_every_unit_test_and_all_in_both_builds,
         names_select_whole_components, a_tier_includes_the_earlier_ones, an_unknown_name_gets_suggestions,
         the_list_has_each_tier, a_case_runs_from_its_tier_on, only_selects_in_any_tier,
         an_unknown_case_gets_suggestions, a_story_runs_up_to_the_selected_case,
