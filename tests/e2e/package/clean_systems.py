@@ -138,7 +138,7 @@ def it_relays(name, ca_file, archive):
 
 
 def an_imported_password_logs_in(archive):
-    """With the bundled libcrypt, which needs a function of glibc 2.36."""
+    """With the bundled libcrypt, which needs a function of glibc 2.36. The file in UTF-16 needs the system's iconv."""
     folder = archive.parent
     with system(OLD_GLIBC, []) as tree:
         prefix, etc = unpack(tree, archive), ROOT / "etc/holdfast"
@@ -147,7 +147,7 @@ def an_imported_password_logs_in(archive):
         with open(etc / "node.textproto", "a") as settings:
             settings.write('listeners { address: "127.0.0.1:587" roles: SUBMISSION plaintext_auth_from: "127.0.0.1" }\n'
                            'secrets_key_file: "/etc/holdfast/secrets.key"\n')
-        (etc / "users").write_text(f"anna@shop.example:{YESCRYPT}\n")
+        (etc / "users").write_text(f"anna@shop.example:{YESCRYPT}\n", "utf-16")
         start = tree.command(f"{prefix}/sbin/holdfastd", "--config", "/etc/holdfast/node.textproto")
         with running(start, folder / "log", folder) as node, smtplib.SMTP(timeout=SECONDS) as client:
             must(tree.run(f"{prefix}/bin/holdfast", "user", "import", "/etc/holdfast/users"))

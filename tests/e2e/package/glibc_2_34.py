@@ -28,6 +28,7 @@ def shared_files(root):
 def put_into(root):
     for ours, debians in shared_files(root):
         shutil.copy(ours, debians)
+    shutil.copytree(LIBRARIES.parent / "usr/lib64/gconv", root / "usr/lib64/gconv")  # The modules of iconv.
     shutil.copytree(PLACE, root / "opt/python", symlinks=True, ignore=shutil.ignore_patterns("x86_64-conda-*"))
     (root / "usr/bin/python3").symlink_to("/opt/python/bin/python3.9")
 
