@@ -1,6 +1,7 @@
 // node/common/minimum_level.h
 // The oldest release beside which this one runs, and its feature level. The first change of formats
 // after a release moves both to that release (docs/development/release.md).
+// Threads: any; pure.
 #pragma once
 
 #include <cstdint>

@@ -37,9 +37,8 @@ std::optional<Row> Load(const TablesReader& tables, const std::string& key) {
 
 class ApplyStep {
  public:
-  ApplyStep(uint64_t index, uint64_t term, const command::Command& command,
-            std::span<const BodyRef> bodies, Tables& tables, QueueMutation mutation,
-            MessageRowCache* cache);
+  ApplyStep(uint64_t index, const command::Command& command, std::span<const BodyRef> bodies,
+            Tables& tables, QueueMutation mutation, MessageRowCache* cache);
 
   ApplyResult Run(std::vector<Event> earlier);
 
@@ -227,7 +226,6 @@ class ApplyStep {
   rows::AuditRow AuditOf(std::string_view verb, const QueueId& id, const MessageRow& message) const;
 
   const uint64_t index_;
-  const uint64_t term_;
   const command::Command& command_;
   const std::span<const BodyRef> bodies_;
   Tables& tables_;

@@ -27,18 +27,16 @@ size_t EventsExpected(const command::Command& command) {
 
 }  // namespace
 
-ApplyResult QueueState::Apply(uint64_t index, uint64_t term, const command::Command& command,
+ApplyResult QueueState::Apply(uint64_t index, uint64_t /*term*/, const command::Command& command,
                               std::span<const BodyRef> entry_bodies, Tables& tables,
                               std::vector<Event> earlier, MessageRowCache* cache) const {
-  return ApplyStep(index, term, command, entry_bodies, tables, mutation_, cache)
-      .Run(std::move(earlier));
+  return ApplyStep(index, command, entry_bodies, tables, mutation_, cache).Run(std::move(earlier));
 }
 
-ApplyStep::ApplyStep(uint64_t index, uint64_t term, const command::Command& command,
+ApplyStep::ApplyStep(uint64_t index, const command::Command& command,
                      std::span<const BodyRef> bodies, Tables& tables, QueueMutation mutation,
                      MessageRowCache* cache)
     : index_(index),
-      term_(term),
       command_(command),
       bodies_(bodies),
       tables_(tables),

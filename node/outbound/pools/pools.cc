@@ -17,7 +17,6 @@ constexpr uint16_t kMxPort = 25;
 
 Pools::Pools(const Parts& parts)
     : policy_(parts.policy),
-      clock_(parts.clock),
       holders_({parts, parts.read_local}),
       client_(parts.peers, parts.clock, parts.boot_id),
       server_({parts.executor, parts.connector, parts.clock,

@@ -57,7 +57,6 @@ class Pools {
   void ReportUnusable(const PoolSettings& pools);
 
   const PolicyHolder& policy_;
-  const Clock& clock_;
   AddressHolders holders_;
   TunnelClient client_;
   TunnelServer server_;

@@ -9,7 +9,7 @@
 // replicates and applies, and proposes nothing but the raise (RoutedGroups). So only apply and the
 // readers of stored data know of lower levels.
 //
-// Whoever builds something that the previous release would not read asks one question first:
+// Code that writes something that the previous release cannot read must check the level first:
 //
 //   a message to peers, a command of the control group     level.Has(Feature::kName)
 //   a command or row of a queue group, a change in apply   queue::ReadStateVersion(rows), of that

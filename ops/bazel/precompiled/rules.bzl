@@ -12,21 +12,32 @@ _BRANCH_PROTECTION = select({
     "//conditions:default": [],
 })
 
-# GCC refuses a precompiled header whose target options differ, and -O2 implies these two.
-_AS_WITH_O2 = select({
-    "//ops/bazel/precompiled:gcc_k8": ["-munroll-only-small-loops", "-mvzeroupper"],
+# The default build omits the passes of -O1 that take GCC the longest.
+_FEWER_PASSES = select({
+    "//ops/bazel:release": [],
+    "//ops/bazel:optimised": ["-fno-" + name for name in (
+        "dse",
+        "forward-propagate",
+        "guess-branch-probability",
+        "ipa-modref",
+        "thread-jumps",
+        "tree-dominator-opts",
+        "tree-dse",
+        "tree-loop-optimize",
+        "tree-pta",
+    )],
     "//conditions:default": [],
 })
 
 def _variant(name, level):
-    return name + ("_optimized" if level else "")
+    return "%s_O%d" % (name, level)
 
 def precompiled_copts(name, optimize):
     """The `copts` of a target that uses the header `name` of this package, including its optimization level."""
     return select_by_level(optimize, [
         ["-O%d" % level, "-include", "$(BINDIR)/ops/bazel/precompiled/%s.h" % _variant(name, level)]
         for level in range(3)
-    ]) + _BRANCH_PROTECTION + _AS_WITH_O2 + select({
+    ]) + _BRANCH_PROTECTION + _FEWER_PASSES + select({
         "//ops/bazel/precompiled:ubsan": ["-fsanitize-ignorelist=ops/bazel/precompiled/ubsan_ignorelist.txt"],
         "//conditions:default": [],
     })
@@ -117,7 +128,7 @@ _precompiled_header = rule(
 )
 
 def precompiled_header(name, **kwargs):
-    """Two variants, each built on demand: optimized and unoptimized code cannot share a precompiled header."""
-    for level in (0, 2):
-        copts = ["-O%d" % level] + _BRANCH_PROTECTION + _AS_WITH_O2
+    """A variant for each level, built on demand: both compilers refuse a header that was compiled at another."""
+    for level in range(3):
+        copts = ["-O%d" % level] + _BRANCH_PROTECTION + _FEWER_PASSES
         _precompiled_header(name = _variant(name, level), copts = copts, tags = ["manual"], **kwargs)
