@@ -39,7 +39,13 @@ bool RoutedGroups::HasMinimum(GroupId group) {
 void RoutedGroups::ProposeEncoded(GroupId group, raft::Proposal proposal, absl::Duration until,
                                   raft::ProposeCallback done) {
   if (ended_) return;
-  if (!parts_.level.HasMinimum() && !RaisesLevel(proposal)) return done(BelowMinimumLevel());
+  // A leader of the previous release would take the command. An empty replica says nothing.
+  const auto has_entries = [&] {
+    const auto status = Status(group);
+    return status && status->applied > raft::LogIndex{};
+  };
+  const bool is_below = !parts_.level.HasMinimum() || (!HasMinimum(group) && has_entries());
+  if (is_below && !RaisesLevel(proposal)) return done(BelowMinimumLevel());
   router_.Propose(group, std::move(proposal), std::move(done), until);
 }
 

@@ -2,9 +2,9 @@
 // RoutedGroups implements Groups for a running node. It reads the local replicas and forwards
 // proposals to their leaders (ProposeRouter).
 //
-// Below kMinimumLevel it refuses every command but the raise, with kUnavailable: what this node
-// proposes until the cluster has that level, and what it is offered as the leader of a group until
-// that group has. An older member could not read the command, and apply would follow older rules.
+// Below kMinimumLevel it refuses every command but the raise, with kUnavailable, until both
+// the cluster and the group have that level.
+// An older member could not read the command, and apply would follow older rules.
 //
 // Threads:  thread-safe; Tick() in the timers context.
 // Lifetime: everything in Parts outlives End(). Callbacks of calls may come after Stop().

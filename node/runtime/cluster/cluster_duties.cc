@@ -68,8 +68,8 @@ void ClusterDuties::Tick() {
   // Twice in a row: after a short suspension the node is current again at once.
   const bool is_current = parts_.health.IsCurrent();
   const bool is_outdated = !std::exchange(was_current_, is_current) && !is_current;
-  // The raise is a matter of seconds, unless a member prevents it.
-  if (!begun_ && !has_old_member_ && !draining()) return;
+  // The raise is a matter of seconds, unless a member or this node's clock prevents it.
+  if (!begun_ && !has_old_member_ && !clock_off_ && !draining()) return;
   if (draining() || clock_off_ || !parts_.policy.known() || is_outdated) {
     // Again: the first try may have failed, and others may hand a group to this node before they
     // hear that it leaves.
