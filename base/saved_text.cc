@@ -67,7 +67,8 @@ class SavedLines {
   size_t CommentAt(std::string_view line) {
     using enum SavedFormat;
     if (format_ == kCommentTails || format_ == kAddressList) return line.find('#');
-    if (format_ == kCommentLines && Trimmed(line).starts_with('#')) return 0;
+    if ((format_ == kCommentLines || format_ == kAddressTable) && Trimmed(line).starts_with('#'))
+      return 0;
     if (format_ != kPem) return line.size();
     const bool is_value = in_block_ || line.contains("-----BEGIN ");
     in_block_ = is_value && !line.contains("-----END ");

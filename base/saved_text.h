@@ -21,7 +21,7 @@ enum class SavedFormat {
   kPem,           // All lines outside the blocks.
   // Lists of addresses are read as Windows-1252 if no value is in UTF-8: spreadsheets save that.
   kAddressList,   // As kCommentTails.
-  kAddressTable,  // As kPlain.
+  kAddressTable,  // As kCommentLines.
   // For ReadWrittenText(), which finds the comments and gets the invalid bytes. Stored node files
   // and policies may be UTF-16 without a mark, with a stray last byte or an unpaired surrogate.
   kConfiguration,

@@ -44,8 +44,8 @@ TEST(SavedTextTest, AMarkDecidesInEveryFormat) {
 }
 
 TEST(SavedTextTest, ACommentNeverChangesAValue) {
-  for (const SavedFormat format :
-       {SavedFormat::kCommentLines, SavedFormat::kCommentTails, SavedFormat::kAddressList}) {
+  for (const SavedFormat format : {SavedFormat::kCommentLines, SavedFormat::kCommentTails,
+                                   SavedFormat::kAddressList, SavedFormat::kAddressTable}) {
     EXPECT_EQ(Decoded(" # f\xFCr\rgrün\r\n#\x81", format), " # für\rgrün\r\n#\uFFFD");
     EXPECT_FALSE(DecodeSavedText("# f\xFCr\nplain", format).is_windows_1252);
   }

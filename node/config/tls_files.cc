@@ -7,7 +7,9 @@
 #include <ctime>
 #include <memory>
 
+#include "base/saved_text.h"
 #include "base/text.h"
+#include "node/config/config_reader.h"
 
 namespace holdfast::node {
 namespace {
@@ -82,6 +84,15 @@ class Look {
     }
   }
 
+  // OpenSSL and gRPC open these files themselves.
+  bool IsReadableText(const std::string& field, const std::string& path) {
+    const std::string bytes = ReadWholeFile(path).text;
+    if (!bytes.contains('\0') || DecodeSavedText(bytes, SavedFormat::kPem).text.empty())
+      return true;
+    Add(field, format("{} `{}` is saved as UTF-16 or UTF-32; save it as UTF-8", field, path));
+    return false;
+  }
+
   std::vector<TlsFinding> Take() {
     ERR_clear_error();  // Other callers read OpenSSL's error queue for their own calls.
     return std::move(findings_);
@@ -114,11 +125,13 @@ std::vector<TlsFinding> InspectTlsFiles(const std::string& certificate_file,
                                         const std::string& authority_file, absl::Time now) {
   Look look(now);
   Certificate certificate;
-  if (!certificate_file.empty()) {
+  if (!certificate_file.empty() && look.IsReadableText("certificate_file", certificate_file)) {
     certificate = look.ReadCertificate("certificate_file", certificate_file);
   }
-  if (!key_file.empty()) look.CheckKey(certificate.get(), certificate_file, key_file);
-  if (!authority_file.empty()) look.ReadAuthorities(authority_file);
+  if (!key_file.empty() && look.IsReadableText("key_file", key_file))
+    look.CheckKey(certificate.get(), certificate_file, key_file);
+  if (!authority_file.empty() && look.IsReadableText("authority_file", authority_file))
+    look.ReadAuthorities(authority_file);
   return look.Take();
 }
 

@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "base/mutex.h"
+#include "base/saved_text.h"
 #include "base/utf8.h"
 #include "node/admin/core/admin_methods.h"
 #include "node/admin/core/audit_note.h"
@@ -52,11 +53,16 @@ absl::StatusOr<std::string> ContentOf(const std::string& path, FileText file) {
   return absl::FailedPreconditionError(file.problems.front().ToString(path));
 }
 
+absl::StatusOr<std::string> TextOfFile(const std::string& path, SavedFormat saved_as) {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string bytes, ContentOf(path, ReadWholeFile(path)));
+  return SavedTextOf(path, bytes, saved_as);
+}
+
 void AddTlsFiles(const std::optional<TlsFileSettings>& tls, admin::NodeFilesResponse* files) {
   if (!tls || tls->certificate_file.empty()) return;
   for (const std::string& path : {tls->certificate_file, tls->key_file}) {
-    FileText file = ReadWholeFile(path);
-    if (file.problems.empty()) (*files->mutable_tls_files())[path] = std::move(file.text);
+    if (const auto text = TextOfFile(path, SavedFormat::kPem); text.ok())
+      (*files->mutable_tls_files())[path] = *text;
   }
 }
 
@@ -496,7 +502,8 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     files->set_directory(std::filesystem::absolute(config, error).parent_path().lexically_normal());
     const std::string& key = parts_.settings.secrets_key_file;
     if (std::filesystem::exists(key, error)) {
-      HOLDFAST_ASSIGN_OR_RETURN(*files->mutable_secrets_key(), ContentOf(key, ReadWholeFile(key)));
+      HOLDFAST_ASSIGN_OR_RETURN(*files->mutable_secrets_key(),
+                                TextOfFile(key, SavedFormat::kCommentLines));
     }
     AddTlsFiles(parts_.settings.tls, files);
     if (parts_.settings.api) AddTlsFiles(parts_.settings.api->tls, files);
@@ -505,7 +512,7 @@ class MaintenanceService final : public AdminMethods<admin::Maintenance> {
     if (!tcp || tcp->admin_authority_file.empty()) return absl::OkStatus();
     const std::string& authority = tcp->admin_authority_file;
     HOLDFAST_ASSIGN_OR_RETURN(*files->mutable_admin_authority(),
-                              ContentOf(authority, ReadWholeFile(authority)));
+                              TextOfFile(authority, SavedFormat::kPem));
     return absl::OkStatus();
   }
 

@@ -19,12 +19,13 @@ struct PostfixContext {
   const std::vector<PostfixService>& services;  // Empty: no master.cf was given.
   const PostfixTransports& transports;          // Derived from `services`.
   const ReadPostfixFile& read;
+  const ReadOtherFile& read_other;
   PostfixNotes& notes;
   PostfixOutput& policy;
 
   // The same with the settings of one service.
   PostfixContext With(const PostfixSettings& own) const {
-    return {own, services, transports, read, notes, policy};
+    return {own, services, transports, read, read_other, notes, policy};
   }
   // Notes a setting as converted, if it is given.
   void Take(std::string_view name) const {

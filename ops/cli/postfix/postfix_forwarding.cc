@@ -29,11 +29,11 @@ std::vector<std::string> PostSrsdWords(std::string_view line) {
 
 // Both versions write NAME = VALUE. A list may continue on further lines.
 PostSrsdSettings ReadPostSrsdSettings(std::initializer_list<const char*> paths,
-                                      const ReadPostfixFile& read) {
+                                      const ReadOtherFile& read) {
   PostSrsdSettings settings;
   for (const char* const path : paths) {
     std::string name;
-    const std::string text = read(path).value_or("");
+    const std::string text = read(path, SavedFormat::kCommentTails).value_or("");
     for (const absl::string_view whole : absl::StrSplit(text, '\n')) {
       std::string_view line(whole.data(), std::min(whole.find('#'), whole.size()));
       if (const size_t equals = line.find('='); equals != std::string_view::npos) {
@@ -60,14 +60,14 @@ std::string FirstOf(const PostSrsdSettings& settings, std::initializer_list<cons
 }
 
 std::vector<std::string> PostSrsdOwnDomains(const PostSrsdSettings& settings,
-                                            const ReadPostfixFile& read) {
+                                            const ReadOtherFile& read) {
   std::vector<std::string> domains;
   for (const char* const name : {"SRS_EXCLUDE_DOMAINS", "domains"}) {
     if (const auto found = settings.find(name); found != settings.end())
       domains.insert(domains.end(), found->second.begin(), found->second.end());
   }
   const std::string path = FirstOf(settings, {"domains-file"}, "");
-  const std::string text = path.empty() ? "" : read(path).value_or("");
+  const std::string text = path.empty() ? "" : read(path, SavedFormat::kCommentTails).value_or("");
   for (const absl::string_view line : absl::StrSplit(text, '\n')) {
     for (std::string& word : PostSrsdWords({line.data(), line.size()}))
       domains.push_back(std::move(word));
@@ -93,7 +93,7 @@ std::string OwnDomainsText(const PostfixContext& context, const PostSrsd& postsr
 
 }  // namespace
 
-std::optional<PostSrsd> TakePostSrsd(std::vector<PostfixEntry>* main, const ReadPostfixFile& read) {
+std::optional<PostSrsd> TakePostSrsd(std::vector<PostfixEntry>* main, const ReadOtherFile& read) {
   const PostSrsdSettings first =
       ReadPostSrsdSettings({"/etc/default/postsrsd", "/etc/sysconfig/postsrsd"}, read);
   std::optional<PostSrsd> found;

@@ -21,7 +21,7 @@ struct PostSrsd {
 };
 
 // Removes its tables from the canonical maps in `main`, where they would count as unreadable.
-std::optional<PostSrsd> TakePostSrsd(std::vector<PostfixEntry>* main, const ReadPostfixFile& read);
+std::optional<PostSrsd> TakePostSrsd(std::vector<PostfixEntry>* main, const ReadOtherFile& read);
 
 // Returns the commands that store its secrets. `has_aliases`: some have outside targets.
 std::vector<std::string> WritePostfixForwarding(const PostfixContext& context,

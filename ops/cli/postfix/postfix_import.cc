@@ -300,16 +300,17 @@ std::vector<node::ConfigProblem> ImportedNodeProblems(const std::string& text) {
 }
 
 // Empty if the file is refused, which `result` then says.
-std::string DecodedFile(std::string_view file, std::string_view bytes, PostfixImport* result) {
-  const absl::StatusOr<std::string> text = PlainPostfixText(file, bytes);
+std::string DecodedFile(std::string_view file, std::string_view bytes, PostfixImport* result,
+                        SavedFormat saved_as = SavedFormat::kCommentLines) {
+  const absl::StatusOr<std::string> text = PlainPostfixText(file, bytes, saved_as);
   result->encodings.Update(text.status());
   return text.value_or("");
 }
 
-ReadPostfixFile DecodingReader(const PostfixSource& source, PostfixImport* result) {
-  return [&source, result](const std::string& path) {
+ReadOtherFile DecodingReader(const PostfixSource& source, PostfixImport* result) {
+  return [&source, result](const std::string& path, SavedFormat saved_as) {
     return source.read(path).transform(
-        [&](const std::string& bytes) { return DecodedFile(path, bytes, result); });
+        [&](const std::string& bytes) { return DecodedFile(path, bytes, result, saved_as); });
   };
 }
 
@@ -321,14 +322,15 @@ PostfixImport ImportPostfix(const PostfixSource& source) {
       ReadPostfixSettings(DecodedFile(source.main_name, source.main, &result), source.main_name);
   const std::vector<PostfixService> services =
       ReadPostfixServices(DecodedFile("master.cf", source.master, &result), "master.cf");
-  const ReadPostfixFile read = DecodingReader(source, &result);
-  const std::optional<PostSrsd> postsrsd = TakePostSrsd(&main, read);
+  const ReadOtherFile read_other = DecodingReader(source, &result);
+  const ReadPostfixFile read = std::bind_back(read_other, SavedFormat::kCommentLines);
+  const std::optional<PostSrsd> postsrsd = TakePostSrsd(&main, read_other);
   const PostfixSettings settings(main, source.machine, source.folder);
   PostfixNotes notes;
   PostfixOutput policy;
   PostfixOutput node;
   const PostfixTransports transports(services);
-  const PostfixContext context{settings, services, transports, read, notes, policy};
+  const PostfixContext context{settings, services, transports, read, read_other, notes, policy};
 
   WriteNames(context);
   const std::string postmaster = WritePostfixPostmaster(context, source.postmaster);

@@ -657,7 +657,7 @@ TEST(PostfixNodeTest, OldDevicesNeedAnExplicitSetting) {
 TEST(PostfixNodeTest, AHostNameInInetInterfacesStandsForItsOwnAddresses) {
   constexpr std::string_view kMain =
       "myhostname = mx.example\ninet_interfaces = $myhostname, localhost";
-  const Imported known(kMain, "", {{"/etc/hosts", "192.0.2.7 mx.example mx\n"}});
+  const Imported known(kMain, "", {{"/etc/hosts", "192.0.2.7 mx.example mx # B\xFCro\n"}});
   EXPECT_TRUE(Has(known.node_file(), "\"192.0.2.7:25\""));
   EXPECT_TRUE(Has(known.node_file(), "\"127.0.0.1:25\""));
   const Imported unknown(kMain);

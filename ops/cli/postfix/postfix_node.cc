@@ -95,7 +95,7 @@ class NodeWriter {
 
   // In smtpd_tls_chain_files a key is followed by its chain, in the same file or in the next.
   bool HoldsKeyOnly(const std::string& path, const PostfixEntry& at) const {
-    if (const std::optional<std::string> text = context_.read(path)) {
+    if (const std::optional<std::string> text = context_.read_other(path, SavedFormat::kPem)) {
       return !text->contains("CERTIFICATE-----");
     }
     const bool is_key =

@@ -11,7 +11,9 @@ namespace {
 
 std::vector<std::string> AddressesInHosts(const PostfixContext& context, const std::string& name) {
   std::vector<std::string> addresses;
-  for (const PostfixEntry& line : ReadPostfixTable(context.read("/etc/hosts").value_or(""), "")) {
+  const std::string hosts =
+      context.read_other("/etc/hosts", SavedFormat::kCommentTails).value_or("");
+  for (const PostfixEntry& line : ReadPostfixTable(hosts, "")) {
     const std::vector<std::string> names =
         SplitPostfixList(LowerAscii(line.value.substr(0, line.value.find('#'))));
     if (node::ParseIpAddress(line.name) && std::count(names.begin(), names.end(), name) > 0) {

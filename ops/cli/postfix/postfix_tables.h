@@ -12,12 +12,16 @@
 #include <string_view>
 #include <vector>
 
+#include "base/saved_text.h"
 #include "ops/cli/postfix/postfix_text.h"
 
 namespace holdfast::cli {
 
 // Nothing: there is no such file, or it can't be read.
 using ReadPostfixFile = std::function<std::optional<std::string>(const std::string& path)>;
+// The same for a file that is no table, and has its comments in other places.
+using ReadOtherFile =
+    std::function<std::optional<std::string>(const std::string& path, SavedFormat)>;
 
 struct PostfixTables {
   // In Postfix's lookup order. Names are in lower case: "user@example.com", "@example.com",

@@ -81,9 +81,9 @@ std::string AbridgedList(const std::vector<std::string>& names) {
   return list;
 }
 
-absl::StatusOr<std::string> PlainPostfixText(std::string_view file, std::string_view bytes) {
-  HOLDFAST_ASSIGN_OR_RETURN(const std::string text,
-                            SavedTextOf(file, bytes, SavedFormat::kCommentLines));
+absl::StatusOr<std::string> PlainPostfixText(std::string_view file, std::string_view bytes,
+                                             SavedFormat saved_as) {
+  HOLDFAST_ASSIGN_OR_RETURN(const std::string text, SavedTextOf(file, bytes, saved_as));
   return absl::StrReplaceAll(text, {{"\r\n", "\n"}, {"\r", "\n"}});
 }
 

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/saved_text.h"
 #include "base/status.h"
 
 namespace holdfast::cli {
@@ -34,7 +35,8 @@ struct PostfixService {
 };
 
 // UTF-8 with lines that end in LF. Fails as SavedTextOf().
-absl::StatusOr<std::string> PlainPostfixText(std::string_view file, std::string_view bytes);
+absl::StatusOr<std::string> PlainPostfixText(std::string_view file, std::string_view bytes,
+                                             SavedFormat saved_as = SavedFormat::kCommentLines);
 
 // "name = value". A malformed line has an empty name and its whole text as the value.
 std::vector<PostfixEntry> ReadPostfixSettings(std::string_view text, std::string_view file);

@@ -104,7 +104,7 @@ def readers(node):
                then(cli("hosted", "import", "FILE", "--primary", "[127.0.0.1]:9"), cli("hosted", "list")),
                "xn--grn-ioa.test", **lists),
         Reader("a mailing's list", "email,name\nanna@people.test,grün\n",
-               functools.partial(send_mailing, part="--list"), "1 recipient", comment="", **lists),
+               functools.partial(send_mailing, part="--list"), "1 recipient", **lists),
         Reader("a mailing's text", "grün\n", functools.partial(send_mailing, part="--text"), "", comment=""),
         Reader("password file", "anna@a.test:{PLAIN}grün-und-lang\n", cli("user", "import", "FILE", "--dry-run"), ""),
         Reader("secret", "grün\n", set_secret, "", comment=""),
@@ -146,6 +146,19 @@ def reads_the_table(node, reader):
     return ", ".join(accepted)
 
 
+def a_listeners_certificate_in_utf_16_is_named(node):
+    certificate, config = node.directory / "wide.pem", node.directory / "tls.textproto"
+    config.write_text(f'tls {{ certificate_file: "{certificate}" key_file: "{node.directory}/key.pem" }}\n')
+    text = (node.directory / "cert.pem").read_text()
+    for content in (text.encode("utf-8-sig"), b"f\xfcr uns\n" + text.encode()):
+        certificate.write_bytes(content)
+        run = check_node_file(node, config)
+        expect_equal(run.returncode, 0, run.stderr)
+    certificate.write_text(text, "utf-16")
+    run = check_node_file(node, config)
+    expect(run.returncode != 0 and "wide.pem` is saved as UTF-16" in run.stderr, run.stderr)
+
+
 def main():
     counter = cases.from_arguments(__doc__)
     options = harness.NodeOptions(routes={"*": "[127.0.0.1]:9"}, node_extra='secrets_key_file: "secrets.key"\n',
@@ -155,6 +168,7 @@ def main():
         node.start()
         for reader in readers(node):
             counter.run(reader.name, reads_the_table, node, reader)
+        counter.run("a listener's certificate in UTF-16 is named", a_listeners_certificate_in_utf_16_is_named, node)
     return counter.finish()
 
 
