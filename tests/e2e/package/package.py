@@ -273,11 +273,24 @@ def archive_is_complete(installed: Installed) -> None:
     expect(re.search(r"\nkill -9 of node 2.*\n.* moved again [\d.]+ s later.*\naccepted 40, .* lost 0\n$", said), said)
 
 
+def a_program_at_a_fixed_address_is_refused(folder: pathlib.Path) -> None:
+    program = folder / "fixed"
+    subprocess.run(["cc", "-xc", "-no-pie", "-o", program, "-"], input=b"int main(void) { return 0; }", check=True)
+    try:
+        install.put_program(folder / "packed", program)
+    except OSError as error:
+        cases.expect("not position-independent" in str(error), str(error))
+    else:
+        raise cases.CaseFailed("it was accepted")
+
+
 def main() -> int:
     netns.require()
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     counter = cases.from_arguments(__doc__)
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
+        counter.run("a program that is not position-independent is refused", a_program_at_a_fixed_address_is_refused,
+                    pathlib.Path(name))
         counter.run("ops/dev install, and a relay beside the clone", ops_dev_install_makes_one_too, pathlib.Path(name),
                     tier=Tier.ALL)
     with tempfile.TemporaryDirectory(prefix="holdfast-", dir="/tmp") as name:
