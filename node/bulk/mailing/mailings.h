@@ -15,7 +15,6 @@
 //           kAlreadyExists      the idempotency key was used for another request
 //           kFailedPrecondition the mailing's state, or a stored batch, does not allow it
 //           kOutOfRange         a limit of the user or the stream is used up; try later
-//           kUnimplemented      the cluster's feature level is too low
 //           kUnavailable, kDeadlineExceeded: repeat the request
 // Limits:   the constants below.
 #pragma once

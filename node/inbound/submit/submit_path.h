@@ -67,7 +67,6 @@ class SubmitPath final : public smtp::MessageSink {
     // From the final dot to the answer, a question about replays included.
     absl::Duration commit_timeout = absl::Seconds(5);
     NodeMutation mutation = NodeMutation::kNone;
-    // In groups at state version 3 or later.
     bool compress_bodies = false;
   };
 

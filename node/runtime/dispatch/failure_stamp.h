@@ -1,6 +1,6 @@
 // node/runtime/dispatch/failure_stamp.h
 // Puts the class of each bounce into its outcome. Apply cannot classify replies itself, because
-// the reply table differs between builds. Only for a group at state version 3 or later.
+// the reply table differs between builds.
 // Threads: pure functions.
 #pragma once
 

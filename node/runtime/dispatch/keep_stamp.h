@@ -1,6 +1,6 @@
 // node/runtime/dispatch/keep_stamp.h
-// Puts retention periods into commands, because apply reads no policy: StampKeepPeriods() from
-// state version 3 on, followed by StampDeadLetters() from version 4 on.
+// Puts retention periods into commands, because apply reads no policy: StampKeepPeriods(),
+// followed by StampDeadLetters().
 // Threads: pure functions.
 #pragma once
 

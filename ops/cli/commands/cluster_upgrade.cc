@@ -86,7 +86,7 @@ void RunRolling(Session& session, RollingRequest& options) {
 void AddRollingOptions(CLI::App* verb, Session& session,
                        const std::shared_ptr<RollingRequest>& options) {
   verb->add_option("--restart", options->restart_command,
-                   "shell command that restarts a node, instead of the node itself");
+                   "shell command that restarts a node whose version cannot restart itself");
   verb->add_option("--settle", options->settle_seconds,
                    "time that the cluster must stay healthy after each node")
       ->check(CLI::Range(0, 86400))
@@ -99,7 +99,7 @@ void AddRollingOptions(CLI::App* verb, Session& session,
       ->check(CLI::Range(uint32_t{1}, RollingOptions::kDrainSecondsMax));
   verb->add_flag("--all", options->all, "also restart the nodes that are already done");
   verb->add_flag("--no-lock", options->no_lock,
-                 "take no restart lock, so nothing excludes a second operator");
+                 "run although the cluster's feature level has no restart lock yet");
   verb->add_option("--reason", options->reason, "recorded in the audit log");
   verb->add_option("--config", options->config, "on a member: its node file")
       ->capture_default_str();
