@@ -7,7 +7,7 @@ load(":holdfast.bzl", "unity_srcs")
 
 _COPTS = ["-w", "-g0", "-fno-sanitize=undefined"]
 
-def holdfast_proto(name, deps = [], grpc = False, optimize = 0, reflective = False, visibility = None):
+def holdfast_proto(name, deps = [], grpc = False, optimize = 0, reflective = False, joined = False, visibility = None):
     """Compiles the messages of NAME.proto. `deps` are names of other targets of this macro in the package.
 
     With `grpc`, it also generates the stubs of its services, for holdfast_grpc_stubs to compile.
@@ -16,6 +16,7 @@ def holdfast_proto(name, deps = [], grpc = False, optimize = 0, reflective = Fal
 
     optimization.bzl describes `optimize`. `reflective` messages are parsed, written and copied by the Protobuf
     library, which is several times slower than generated code, but halves the time to compile them.
+    `joined` messages are compiled by the package's holdfast_joined_messages.
     """
     outs = [name + ".pb.h", name + ".pb.cc"]
     cmd = "protoc -I. --cpp_out=%s$(GENDIR) $(location %s.proto)" % ("code_size:" if reflective else "", name)
@@ -37,15 +38,47 @@ def holdfast_proto(name, deps = [], grpc = False, optimize = 0, reflective = Fal
         cmd = cmd,
     )
 
-    # Each .pb.cc has file-local tables of the same names, so these can't be joined.
     native.cc_library(
         name = name,
-        srcs = [name + ".pb.cc"],
+        srcs = [] if joined else [name + ".pb.cc"],
         hdrs = [name + ".pb.h"],
         copts = _COPTS + precompiled_copts("common", optimize),
+        tags = ["joined"] if joined else [],
         visibility = visibility,
-        deps = [":" + d for d in deps] + ["//ops/bazel:protobuf"] + precompiled_deps("common", optimize),
+        deps = [":" + d for d in deps] + ["//ops/bazel:protobuf"] + ([":joined_objects"] if joined else []) +
+               precompiled_deps("common", optimize),
     )
+
+def _without_headers_impl(ctx):
+    return [CcInfo(linking_context = ctx.attr.library[CcInfo].linking_context)]
+
+_without_headers = rule(implementation = _without_headers_impl, attrs = {"library": attr.label(providers = [CcInfo])})
+
+def holdfast_joined_messages(deps):
+    """Compiles all `joined` messages that the package has declared so far as one unit, without optimization.
+
+    A program that uses one of them links all. `deps` are the other targets of holdfast_proto that they import.
+    """
+    names = [name for name, target in native.existing_rules().items() if "joined" in target["tags"]]
+
+    # Each .pb.cc has two file-local tables of the same names.
+    native.genrule(
+        name = "joined_source",
+        srcs = [name + ".pb.cc" for name in names],
+        outs = ["joined.pb.cc"],
+        cmd = """for src in $(SRCS); do
+          sed -E "s/\\b(schemas|file_default_instances)(\\[\\]|,)/\\1_$$(basename $$src .pb.cc)\\2/g" $$src; echo
+        done > $@""",
+    )
+    native.cc_library(
+        name = "joined",
+        srcs = ["joined.pb.cc"] + [name + ".pb.h" for name in names],
+        copts = _COPTS + precompiled_copts("common", 0),
+        deps = [":" + d for d in deps] + ["//ops/bazel:protobuf"] + precompiled_deps("common", 0),
+    )
+
+    # Otherwise every user of one message would depend on the headers of all.
+    _without_headers(name = "joined_objects", library = ":joined")
 
 def holdfast_grpc_stubs(name, protos, deps = [], optimize = 0, visibility = None):
     """Compiles the gRPC stubs of `protos`, which are targets of holdfast_proto in the package, as one unit."""
