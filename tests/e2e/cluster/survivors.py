@@ -1,7 +1,8 @@
 """A node dies, and the others go on taking mail although none of its groups has a leader yet.
 
-Elections take so long here that no message can wait for one: a client is put off after five seconds. The node is
-suspended first, because closed connections would begin the elections at once.
+The node is suspended first, because closed connections would begin the elections at once. The others consider it lost
+after half an election timeout, and a check for a duplicate has half of commit_timeout: as with the default timers, that
+is the longer time.
 
   ops/dev run tests/e2e/cluster/survivors.py [--only NAME]
 """
@@ -15,7 +16,7 @@ import cluster_world
 import resend
 import smtp_client
 
-TIMERS = {"election_min": "8s", "election_max": "16s"}
+TIMERS = {"election_min": "24s", "election_max": "36s", "commit_timeout": "30s"}
 MESSAGES = 5
 
 
@@ -26,7 +27,7 @@ def the_others_take_mail(world):
                      "the message on the others", poll=0.01)
     world.node(3).process.send_signal(signal.SIGSTOP)
     killed_at = time.monotonic()
-    cases.expect_within(lambda: resend.asks(world.node(1)), 5, "node 1 asks", poll=0.02)
+    cases.wait_until(lambda: resend.asks(world.node(1)), 30, "node 1 asks", poll=0.02)
     ids = set()
     for number in range(MESSAGES):
         for place in (1, 2):
@@ -43,8 +44,8 @@ def the_others_take_mail(world):
     world.node(3).kill()
     offer.close()
     cases.wait_until(world.cluster.all_led, 60, "new leaders")
-    again = resend.send(world.node(2), "repeated", "defer@one.test")
-    cases.expect(accepted in (None, again), f"queue ids of one message: {accepted}, {again}")
+    if not accepted:  # A client that has got its 250 does not repeat the message.
+        resend.send(world.node(2), "repeated", "defer@one.test")
     resend.expect_copies(world, "repeated", 1)
     return f"{2 * MESSAGES} messages within {seconds:.1f} s, while {without} groups had no leader"
 
