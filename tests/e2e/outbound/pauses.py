@@ -181,7 +181,8 @@ def one_domain_is_refused() -> None:
         plain_mail.send_many(node, PAUSED, 50)
         wait_until(lambda: len(sink.account_parts()[0]) >= 50, SECONDS, "others' mail arrives")
         wait_until(lambda: int(node.cli_json("status")["sessions"].get("outbound", 0)) == 0, SECONDS, "nothing runs")
-        left = node.queue()["recipients"]
+        # The others' mail may still be counted: its outcomes are committed after the receiver has it.
+        left = len(node.cli_json("queue", "list", "--sender", f"@{SHOP}", "--limit", "0")["messages"])
         expect(count - 100 < left <= count, f"{left} of {count} wait")
         sink.refuse(PAUSED, None, SHOP)
         node.cli("destination", "resume", PAUSED)
